@@ -53,7 +53,8 @@ func nodeSection() Section {
 				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.5", "0.6"}, Example: "0.6", Shared: true,
 				Users: []string{Host, Failover, CacheSync},
 				Help:  "The [level](../reference/compatibility.md#level-of-the-cluster) of the rules for key rotations, restores and changes of the members.",
-				Note:  "From 0.6 on, it is also the level of an adapter file that sets none. Set it in every new cluster, as `bootstrap init` does. Term numbers can then need 64 bits.",
+				Note: "From 0.6 on, it is also the level of an adapter file that sets none. Set it in every new cluster, as `bootstrap init` does. With either " +
+					"level, the number of a term has 15 digits after a restore, so receivers and hooks that store it need 64 bits.",
 			},
 			{
 				Key: "data.dir", Type: Path, Default: "data", Users: []string{Host},
@@ -66,13 +67,13 @@ func nodeSection() Section {
 			},
 			{
 				Key: "connection.test.interval", Type: Duration, Min: "0s", Max: "168h", Default: "10m", Users: []string{Host},
-				Help: "How often the node, in any role, repeats bootstrap test-connection for the health verdict; 0 is never.",
+				Help: "How often the node, in any role, repeats `bootstrap test-connection` for the health verdict; 0 is never.",
 				Note: "Each test is a login, so a short interval can get an account locked if its password is wrong.",
 			},
 			{
 				Key: "management.listen", Type: Address, Users: []string{Host},
 				Help: "The address of the HTTP probes for load balancers and supervisors: /livez, /readyz, /activez, /primary, /replica and /status.",
-				Note: "/ui/ is the web page. Without an address the node serves neither.",
+				Note: "The web page is at /ui/ on the same address. Without an address the node serves neither the probes nor the page.",
 			},
 			{
 				Key: "management.listen.fallback", Type: Bool, Default: "false", Users: []string{Host},
@@ -81,8 +82,9 @@ func nodeSection() Section {
 			},
 			{
 				Key: "management.hosts", Type: Text, Users: []string{Host}, rule: checkHosts,
-				Help: "Further host names under which the page and its JSON are served, separated by commas; *.example.com allows a domain.",
-				Note: "Set it when the address is on a network: [requests for other names](../operate/security.md#host-names) are then refused. The probes answer every name.",
+				Help: "Further host names under which the web page and its JSON are served, separated by commas; *.example.com allows a domain.",
+				Note: "Set it when other machines can reach `management.listen`: [requests for other names](../operate/security.md#host-names) are then refused. " +
+					"The probes answer every name.",
 			},
 			{
 				Key: "management.deploy", Type: Bool, Default: "false", Users: []string{Host},
@@ -92,11 +94,12 @@ func nodeSection() Section {
 			{
 				Key: "management.token.file", Type: Path, Users: []string{Host},
 				Help: "A file with a line NAME TOKEN ROLE for each user, script or worker that may log in.",
-				Note: "Its mode is 0600. The role is viewer, operator, administrator (the default) or worker. It needs TLS, unless the address is 127.0.0.1.",
+				Note: "Give the file the mode 0600. The role is viewer, operator, administrator (the default) or worker. Logins need `management.tls.cert`, " +
+					"unless `management.listen` is on 127.0.0.1.",
 			},
 			{
 				Key: "management.tls.cert", Type: Path, Users: []string{Host},
-				Help: "PEM file with the certificate for that address, which then serves HTTPS only.",
+				Help: "PEM file with the certificate for `management.listen`, which then serves HTTPS only.",
 				Note: "A renewed file takes effect without a restart.",
 			},
 			{
@@ -111,7 +114,7 @@ func programSection() Section {
 	return Section{
 		Title: "A program",
 		Text: "The [program](../start/program.md) works on the master and nowhere else. It has to stay in the foreground. Set `adapter.config` to run workflows " +
-			"beside it, or else `cluster.name`. `workload.env.NAME=value` sets an environment variable of the program, one a line. " +
+			"beside it. A node without workflows needs `cluster.name` instead. `workload.env.NAME=value` sets an environment variable of the program, one a line. " +
 			"`bootstrap [options] bootstrap.properties -- PROGRAM ARGUMENTS` names the program on the command line.",
 		Properties: []Property{
 			{
@@ -131,7 +134,8 @@ func programSection() Section {
 			{
 				Key: "workload.stop.timeout", Type: Duration, Min: "1ms", Max: "24h", Default: "2s", Users: []string{Host},
 				Help: "How long the program may take to exit when the node loses the master role; then all its processes are killed.",
-				Note: "It must fit into `failover.delay` x `failover.retries`: 2.8 s at most with the defaults. A clean stop may take `stop.timeout`.",
+				Note: "The program must have exited before another node takes over, so `failover.delay` x `failover.retries` limits this time: to 2.8 s with the " +
+					"defaults. A clean stop may take `stop.timeout`.",
 			},
 			{
 				Key: "workload.restart", Type: Choice, Choices: []string{"always", "on-failure", "never"}, Default: "always", Users: []string{Host},
@@ -139,7 +143,7 @@ func programSection() Section {
 			},
 			{
 				Key: "workload.restart.max", Type: Integer, Min: "0", Max: "2147483647", Default: "5", Users: []string{Host},
-				Help: "How often the program is restarted within the window before the node steps down.",
+				Help: "How often the program is restarted within `workload.restart.window` before the node steps down.",
 			},
 			{
 				Key: "workload.restart.window", Type: Duration, Min: "1s", Max: "24h", Default: "1m", Users: []string{Host},
@@ -161,26 +165,28 @@ func programSection() Section {
 			{
 				Key: "workload.demote", Type: Command, Users: []string{Host},
 				Help: "The action that makes a warm program stop working: a command, a URL or the name of a signal.",
-				Note: "A program that has not confirmed it within `workload.stop.timeout`, or `stop.timeout` in a handover, is killed.",
+				Note: "The program is killed unless it confirms that it has stopped working within `workload.stop.timeout`, or within `stop.timeout` in a handover.",
 			},
 			{
 				Key: "workload.demoted", Type: Command, Users: []string{Host},
 				Help: "A command or URL that succeeds when a warm program has stopped working.",
-				Note: "It is repeated after `workload.demote`. Without it, the success of that action is the confirmation.",
+				Note: "After `workload.demote`, the node repeats this check until it succeeds. Without the check, the program counts as demoted once " +
+					"`workload.demote` has succeeded.",
 			},
 			{
 				Key: "workload.ready", Type: Command, Users: []string{Host},
 				Help: "A command or URL that succeeds when a warm program can be promoted.",
-				Note: "A standby cannot lead while it fails. It runs at `failover.check.interval`, more often while it fails, and may take `failover.check.timeout`.",
+				Note: "A standby cannot become master while this check fails. The check runs every `failover.check.interval`, more often while it fails, and may " +
+					"take `failover.check.timeout`.",
 			},
 			{
 				Key: "workload.position", Type: Command, Users: []string{Host},
 				Help: "A command or URL that gives the position of a warm program's copy of the data, as a number that never decreases.",
-				Note: "The freshest copy is promoted. It runs every second and at each election, and may take `failover.check.timeout`.",
+				Note: "The node with the freshest copy is promoted. The position is read every second and at each election; one reading may take `failover.check.timeout`.",
 			},
 			{
 				Key: "workload.position.max.lag", Type: Integer, Min: "0", Max: "9223372036854775807", Default: "0", Users: []string{Host},
-				Help: "How far a copy may be behind the last known position and still be promoted.",
+				Help: "How far a warm program's copy of the data may be behind the last known position and still be promoted, in the unit of `workload.position`.",
 			},
 			{
 				Key: "workload.cgroup", Type: Choice, Choices: []string{"auto", "false"}, Default: "auto", Users: []string{Host},
@@ -212,7 +218,7 @@ func pluginSection() Section {
 		Properties: []Property{
 			{
 				Key: "profiler.plugin.factory", Old: []string{"com.adaptris.profiler.plugin.factory", "PLUGIN_FACTORY_CLASS"}, Type: Plugins, Users: []string{Host},
-				Help: "The plugins that the aspects report to, by their file names in `lib.dir`, separated by commas.",
+				Help: "The plugins that are called when components start and stop, such as the election, by their file names in `lib.dir`, separated by commas.",
 				Note: "`failover` is the plugin that makes a node wait until it is promoted; [`nats`](../start/nats.md) does it with NATS servers, [`etcd`](../start/etcd.md) with those of etcd. Without one of them the node starts at once, alone. The example configuration " +
 					"sets this property in `profiler.properties`, beside `bootstrap.properties`.",
 			},
@@ -238,8 +244,8 @@ func pluginSection() Section {
 			},
 			{
 				Key: "org.aspectj.weaver.loadtime.configuration", Type: Path, Default: "META-INF/profiler-aop.xml", Users: []string{Host},
-				Help: "The weave files, separated by semicolons: they define which joinpoints exist.",
-				Note: "A file that is not found under its name may be built in, as `META-INF/profiler-aop.xml` is.",
+				Help: "The weave files, separated by semicolons: they define the components that agents may hook (the joinpoints).",
+				Note: "If a file is not found, the node looks for a built-in file of that name, such as `META-INF/profiler-aop.xml`.",
 			},
 		},
 	}
@@ -251,14 +257,14 @@ func healthSection() Section {
 		Properties: []Property{
 			{
 				Key: "failover.check", Type: Probe, Users: []string{Host},
-				Help: "A program with its arguments, healthy if it exits with 0, or a URL, healthy if it answers with 2xx.",
+				Help: "Your own health check of the node: a program with its arguments, which must exit with 0, or a URL, which must answer with 2xx.",
 				Note: "After `failover.check.fall` failed checks in a row a master stops cleanly and hands over. The first result after a start takes effect at once.",
 			},
 			{
 				Key: "failover.check.on", Type: Choice, Choices: []string{"always", "master"}, Default: "always", Users: []string{Host},
 				Help: "Where the check runs: on every node, or only on the master.",
-				Note: "With always, a standby that is not healthy does not stand for election: right for what a node needs, such as a disk or a database. master is right for " +
-					"what the work itself does.",
+				Note: "With always, a standby that is not healthy does not stand for election. Use always to check what every node needs, such as a disk or a database. " +
+					"Use master to check what exists only on the master, such as the port of its program.",
 			},
 			{
 				Key: "failover.check.interval", Type: Duration, Min: "10ms", Max: "1h", Default: "5s", Users: []string{Host},
@@ -289,9 +295,11 @@ func healthSection() Section {
 			{
 				Key: "hooks.on.role", Type: Command, Users: []string{Host},
 				Help: "A program with its arguments that runs at each change of this node's role, once at the start, and after a crash.",
-				Note: "Its last arguments are the role (master, standby, stopped), the term and the id of the master. Its environment has all of it: UNDERSTUDY_ROLE, _TERM, " +
-					"_MASTER, _NODE_ID, _CLUSTER, _EVENT (a number that counts up), _REASON and _CONFIRMED (true when another master of a conflict has stood down). " +
-					"One runs at a time, in order, beside the work. Its output goes to the log, and a failure is a warning.",
+				Note: "Its last arguments are the role (master, standby, stopped), the term and the id of the master. It also gets the environment variables " +
+					"UNDERSTUDY_ROLE, _TERM, " +
+					"_MASTER, _NODE_ID, _CLUSTER, _EVENT (a number that counts up), _REASON and _CONFIRMED (true if there were two masters, and the hook runs again " +
+					"because the other one has stepped down). " +
+					"The calls run one at a time and in order, in parallel with the node's work. The program's output goes to the log, and a failure is a warning.",
 			},
 			{
 				Key: "hooks.timeout", Type: Duration, Min: "10ms", Max: "1h", Default: "30s", Users: []string{Host},

@@ -4,7 +4,7 @@ func accessSection() Section {
 	host := []string{Host}
 	return Section{
 		Title: "Single sign-on and audit",
-		Text:  "The page Access and audit explains the roles, the login by OpenID Connect and the audit trail. Lists are separated by commas.",
+		Text:  "[Access and audit](../operate/access.md) explains the roles, the login by OpenID Connect and the audit trail. Lists are separated by commas.",
 		Properties: []Property{
 			{
 				Key: "management.oidc.issuer", Type: Text, Users: host,
@@ -24,7 +24,7 @@ func accessSection() Section {
 			{Key: "management.oidc.administrators", Type: Text, Users: host, Help: "The groups with the role administrator."},
 			{
 				Key: "audit.max.age", Type: Duration, Default: "9600h", Min: "24h", Max: "175200h", Users: host,
-				Help: "How long changes are kept in `data.dir/audit`; the default is 400 days.",
+				Help: "How long the audit trail is kept in `data.dir/audit`; the default is 400 days.",
 			},
 		},
 	}

@@ -36,8 +36,9 @@ func electionSection() Section {
 			},
 			{
 				Key: "failover.machine.timeout", Type: Duration, Min: "0s", Max: "1h", Default: "0s", Users: []string{Host},
-				Help: "How soon this node is replaced as master if its machine does not even accept connections; 0 waits for the detection time.",
-				Note: "At least 100ms. It applies to the built-in election over TCP with `failover.members`, on a node that runs no programs and no role hook.",
+				Help: "How soon this node is replaced as master if its machine does not even accept connections; with 0, after `failover.delay` x `failover.retries`.",
+				Note: "Any other value must be at least 100ms. It applies to the built-in election over TCP with `failover.members`, on a node that runs no " +
+					"programs and no role hook.",
 			},
 			{
 				Key: "failover.evidence", Type: Bool, Default: "true", Quorum: "false", Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
@@ -47,7 +48,7 @@ func electionSection() Section {
 			},
 			{
 				Key: "failover.liveness.listen", Type: Address, Users: []string{Host}, portList: true,
-				Help: "The address of the socket that the standbys watch; without it, a free port on the interface of the election.",
+				Help: "The address of the socket that the standbys watch for `failover.evidence`; without it, a free port on the interface of the election.",
 				Note: "Of several ports, as in `:4447,0`, the first free one is used; 0 is any port.",
 			},
 			{
@@ -56,8 +57,9 @@ func electionSection() Section {
 			},
 			{
 				Key: "failover.fitness", Type: Bool, Default: "false", Users: []string{Host, CacheSync},
-				Help: "Whether the role moves to a standby that can do work which the master cannot, and a much slower standby leaves the in-sync set.",
-				Note: "`bootstrap init` turns it on. Without it the health verdict only reports an unfit node.",
+				Help: "Whether the role moves to a standby that can do work which the master cannot, and whether the master stops waiting for a standby that is " +
+					"much slower than the others.",
+				Note: "`bootstrap init` turns it on. Without it the health verdict only reports an [unfit node](../operate/operations.md#unfit-nodes).",
 			},
 			{
 				Key: "failover.preempt", Type: Bool, Default: "false", Shared: true, Users: []string{Host, Failover},
@@ -113,8 +115,8 @@ func quorumSection() Section {
 func addressSection() Section {
 	return Section{
 		Title: "Election without multicast",
-		Text: "The mirrors need no list of addresses: the election introduces them. Where a firewall stands between the nodes, `failover.liveness.listen` and " +
-			"`cachesync.listen` fix the two other ports.",
+		Text: "The mirrors need no list of addresses: they get them from the election. If there is a firewall between the nodes, set `failover.liveness.listen` and " +
+			"`cachesync.listen` to fixed ports, and open these as well as `failover.tcp.port`.",
 		Properties: []Property{
 			{
 				Key: "failover.socket.mode", Type: Choice, Choices: []string{"multicast", "tcp"}, Default: "multicast", Shared: true,
@@ -143,7 +145,8 @@ func interlokSection() Section {
 	return Section{
 		Title: "Member of an Interlok cluster",
 		Text: "With `failover.wire=interlok` the node is a member of a cluster of Interlok 3.4 or later, and follows its protocol and rules. There is no quorum, " +
-			"evidence, preemption or authentication; a key for one of these is named at the start. `failover.delay` is only how often the host reports to the plugin. " +
+			"evidence, preemption or authentication; a starting node refuses `failover.members`, and warns of properties that have no effect. `failover.delay` " +
+			"is only how often the node reports to its election plugin. " +
 			"`failover.tcp.port` must be set with `failover.socket.mode=tcp`.",
 		Properties: []Property{
 			{
@@ -162,7 +165,7 @@ func interlokSection() Section {
 			{
 				Key: "failover.instance.timeout.seconds", Old: []string{"interval.instance.timeout.seconds"}, Type: Integer, Unit: "s", Min: "1", Max: "86400", Interlok: "20",
 				Shared: true, Users: []string{Host, Failover},
-				Help: "How long a member may be silent; Java members need the same value.",
+				Help: "How long a member may be silent before it counts as failed; Java members need the same value.",
 			},
 		},
 	}

@@ -4,7 +4,7 @@ func etcdSection() Section {
 	return Section{
 		Title: "Election on etcd",
 		Text: "With `profiler.plugin.factory=etcd` the role is a key on etcd servers ([how](../start/etcd.md)). The `failover.*` properties apply as with NATS. " +
-			"The files are read again for each new connection.",
+			"The login and certificate files are read again for each new connection.",
 		Properties: []Property{
 			{
 				Key: "etcd.endpoints", Type: Servers, Default: "http://127.0.0.1:2379", Users: []string{Etcd},
@@ -18,7 +18,7 @@ func etcdSection() Section {
 			{
 				Key: "etcd.login.file", Type: Path, Users: []string{Etcd},
 				Help: "A file with a line USER:PASSWORD, for servers that require a login.",
-				Note: "Its mode is 0600.",
+				Note: "Give the file the mode 0600.",
 			},
 			{
 				Key: "etcd.ca.file", Type: Path, Users: []string{Etcd},

@@ -3,7 +3,7 @@ package property
 func historySection() Section {
 	return Section{
 		Title: "History",
-		Text:  "The page History explains what is recorded. Every node keeps the records of the whole cluster, so give all nodes the same values.",
+		Text:  "[History](../operate/history.md) explains what is recorded. Every node keeps the records of the whole cluster, so give all nodes the same values.",
 		Properties: []Property{
 			{
 				Key: "history.enabled", Type: Bool, Default: "true", Users: []string{Host},

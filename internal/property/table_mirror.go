@@ -7,16 +7,17 @@ func mirrorSection() Section {
 		Properties: []Property{
 			{
 				Key: "cachesync.enabled", Type: Choice, Choices: []string{"auto", "true", "false"}, Default: "auto", Users: []string{Host},
-				Help: "Whether there is a mirror: auto takes one if an election is loaded and `lib.dir` has cachesync, true refuses to start without it.",
+				Help: "Whether there is a mirror: with auto, if the node has an election and `lib.dir` has the plugin cachesync; with true, the node refuses to " +
+					"start without that plugin.",
 			},
 			{
 				Key: "cachesync.mode", Type: Choice, Choices: []string{"sync", "async"}, Default: "sync", Users: []string{CacheSync},
-				Help: "When a message counts as received: when every standby in sync has it, or at once.",
+				Help: "When a message counts as received: when every standby in sync has it (sync), or without waiting for the standbys (async).",
 			},
 			{
 				Key: "cachesync.store", Type: Choice, Choices: []string{"memory", "disk"}, Default: "memory", Users: []string{CacheSync},
-				Help: "Where the mirror is kept: in memory it survives the loss of all nodes but one, on disk that of the whole cluster.",
-				Note: "The disk is `data.dir`, folder `mirror`; a change is committed when it is on this node's disk too.",
+				Help: "Where the mirror is kept: in memory it survives as long as one node runs, and on disk even if all nodes stop.",
+				Note: "With disk, the files are in `data.dir/mirror`, and a change is committed only when it is on this node's disk too.",
 			},
 			{
 				Key: "cachesync.lag.timeout", Type: Duration, Min: "10ms", Max: "1h", Default: "2s", Users: []string{CacheSync},
@@ -24,23 +25,25 @@ func mirrorSection() Section {
 			},
 			{
 				Key: "cachesync.min.insync", Type: Integer, Unit: "standbys", Min: "1", Max: "63", Default: "1", Users: []string{CacheSync},
-				Help: "How many standbys have to be in sync.",
+				Help: "How many standbys have to be in sync; with fewer, health reports `no-standby`, and `cachesync.alone` applies.",
 			},
 			{
 				Key: "cachesync.alone", Type: Choice, Choices: []string{"go-on", "wait"}, Default: "go-on", Users: []string{CacheSync},
-				Help: "What a master does with fewer standbys in sync: continue with a warning, or pause until they are back.",
-				Note: "With go-on a second fault may lose what only the first node had. With wait, neither of two nodes can work without the other.",
+				Help: "What a master does with fewer standbys in sync than `cachesync.min.insync`: continue with a warning (go-on), or pause until they are back (wait).",
+				Note: "With go-on, messages that only the master has may be lost if the master fails too. With wait, a cluster of two nodes stops working when either is down.",
 			},
 			{
 				Key: "cachesync.alone.after", Type: Duration, Min: "0s", Max: "24h", Users: []string{CacheSync},
 				Help: "How long all standbys that were in sync have to be silent before the master continues without them.",
-				Note: "Without it, as long as a takeover takes: `failover.delay` x (`failover.retries` + 1), and a quarter of `cachesync.lag.timeout`. With a shorter time a master that " +
+				Note: "Without it, as long as a takeover takes: `failover.delay` x (`failover.retries` + 1), plus a quarter of `cachesync.lag.timeout`. With a " +
+					"shorter time a master that " +
 					"is cut off can commit messages that the next master does not have.",
 			},
 			{
 				Key: "cachesync.dedupe.count", Type: Integer, Unit: "messages", Min: "0", Max: "100000000", Default: "100000", Users: []string{CacheSync, NATS},
 				Help: "How many ids of finished messages are remembered for one workflow, so that a redelivered message is not processed again.",
-				Note: "All workflows together keep at most twice as many. The newest ids up to this number always stay; of the older ones, the workflow with the most loses them first. `status` names each workflow that loses ids early.",
+				Note: "All workflows together keep at most twice as many, 200,000 by default. Beyond that, the workflow with the most ids loses its oldest, but " +
+					"never one of the newest 100,000 (this number) in the cluster. `status` names each workflow that loses ids before they expire.",
 			},
 			{
 				Key: "cachesync.dedupe.time", Type: Duration, Min: "0s", Default: "24h", Users: []string{CacheSync, NATS},
@@ -58,7 +61,8 @@ func mirrorSection() Section {
 func mirrorNetworkSection() Section {
 	return Section{
 		Title: "Network of the mirror",
-		Text: "The three certificate files replace what `failover.key.file` provides. Set all of them on every node, or none. Every holder of a certificate of " +
+		Text: "With the three `cachesync.tls.*` files, the mirrors authenticate each other by your certificates instead of by `failover.key.file`. Set all " +
+			"three on every node, or none. Every holder of a certificate of " +
 			"`cachesync.tls.ca` is a node of this cluster, so use an authority that signs nothing else. Renewed files take effect without a restart.",
 		Properties: []Property{
 			{

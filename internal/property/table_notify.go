@@ -21,7 +21,8 @@ func verdictSection() Section {
 func notifySection() Section {
 	return Section{
 		Title: "Notifications",
-		Text:  "Set the same on all nodes, including a witness. [Notifications](../operate/notifications.md) has examples. Only their owner may read the files with secrets.",
+		Text: "Set the same values on all nodes, including a witness. [Notifications](../operate/notifications.md) has examples. A file with a secret must be " +
+			"readable only by its owner.",
 		Properties: []Property{
 			{
 				Key: "notify.webhook.url.file", Type: Path, Users: []string{Host},
@@ -82,7 +83,7 @@ func notifySection() Section {
 			},
 			{
 				Key: "notify.delay", Type: Duration, Min: "1s", Max: "24h", Default: "15s", Users: []string{Host},
-				Help: "How long a reason must last before it is notified, and be absent before it is resolved.",
+				Help: "How long a reason in the health verdict must last before it is notified, and be absent before it is reported as resolved.",
 			},
 			{
 				Key: "notify.interval", Type: Duration, Min: "1s", Max: "24h", Default: "5m", Users: []string{Host},
