@@ -175,6 +175,7 @@ func TestSenderRepeatsALookup(t *testing.T) {
 			address := fmt.Sprint("127.0.0.1:", freeport.For(t))
 			consumer := fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address)
 			w, h := startBooking(t, test.steps, test.later, consumer, "acknowledge: late", toSource)
+			w.cluster.dedupes.Store(true)
 			for attempt := range 3 {
 				request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/in", strings.NewReader("{}"))
 				must(t, err)
@@ -185,9 +186,6 @@ func TestSenderRepeatsALookup(t *testing.T) {
 				must(t, response.Body.Close())
 				if (response.StatusCode == http.StatusOK) != (attempt > 0 && !test.refuses) {
 					t.Errorf("attempt %d: %s", attempt+1, response.Status)
-				}
-				if response.StatusCode == http.StatusOK {
-					break
 				}
 			}
 			h.expect(t, strings.Fields(test.booked)...)

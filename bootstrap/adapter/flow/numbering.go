@@ -3,7 +3,6 @@ package flow
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -19,11 +18,6 @@ var errOtherParts = component.Content(errors.New("a lookup has another result th
 	"Only their order identifies these parts, so the receiver could drop a new one as a repeat: check what it has, and send the rest " +
 	"under a new id. To prevent this, split in a separate step, before any step with now() or a random value"))
 
-// unnamedSuffix follows the Numbering.At of a split whose parts have unequal content. Its Lookup is payload.Made.Unnamed.
-const unnamedSuffix = " (metadata)"
-
-func isUnnamed(n record.Numbering) bool { return strings.HasSuffix(n.At, unnamedSuffix) }
-
 // checkNumbering records the Numbering of a draft. It returns errOtherParts if a receiver may have parts with another one.
 func (s serving) checkNumbering(made *payload.Made) error {
 	if !s.keys.labelled {
@@ -32,7 +26,7 @@ func (s serving) checkNumbering(made *payload.Made) error {
 	passed, rest := s.policy.Services[:s.at.next+1], s.policy.Services[s.at.next+1:]
 	envelope, station := &s.payload.Envelope, s.at.route.Stations[s.at.next].Name
 	// A part without an equal one has the number 1 too, which an earlier attempt may have given to another part.
-	repeatsSplit := station == envelope.SentNumbering.At && made.Parts > len(made.Failed)
+	repeatsSplit := envelope.SentNumbering.SameSplit(record.Numbering{At: station}) && made.Parts > len(made.Failed)
 	numbered := made.Numbered || repeatsSplit
 	mayDecideOrder := numbered || s.service.Affects && slices.ContainsFunc(rest, varies)
 	if mayDecideOrder && !slices.ContainsFunc(passed, varies) { // a later result may differ only in a time or a random value
@@ -42,7 +36,7 @@ func (s serving) checkNumbering(made *payload.Made) error {
 		return nil
 	}
 	s.checkUnnamed(made, station)
-	decided := s.numberedAt() >= 0 && !isUnnamed(envelope.Numbering) // the first split with numbered parts decides
+	decided := s.numberedAt() >= 0 && !envelope.Numbering.Unnamed // the first split with numbered parts decides
 	if !numbered || decided {
 		return nil
 	}
@@ -62,8 +56,8 @@ func (s serving) checkNumbering(made *payload.Made) error {
 // started over and that metadata has changed, it continues with a warning: the value may be an article, or only the id of a request.
 func (s serving) checkUnnamed(made *payload.Made, station string) {
 	envelope := &s.payload.Envelope
-	numbering := record.Numbering{At: station + unnamedSuffix, Lookup: made.Unnamed}
-	repeatsSplit := numbering.At == envelope.SentNumbering.At && made.Parts > len(made.Failed)
+	numbering := record.Numbering{At: station, Unnamed: true, Lookup: made.Unnamed}
+	repeatsSplit := numbering.SameSplit(envelope.SentNumbering) && made.Parts > len(made.Failed)
 	if repeatsSplit && numbering != envelope.SentNumbering {
 		s.note(NoteMayRenumber, nil)
 	}
@@ -90,8 +84,7 @@ func (m *Message) numberedAt() int {
 	if !m.keys.labelled {
 		return -1
 	}
-	station := strings.TrimSuffix(m.payload.Envelope.Numbering.At, unnamedSuffix)
-	return slices.IndexFunc(m.at.route.Stations[:m.at.next], func(s record.Station) bool { return s.Name == station })
+	return slices.IndexFunc(m.at.route.Stations[:m.at.next], func(s record.Station) bool { return s.Name == m.payload.Envelope.Numbering.At })
 }
 
 // mayHaveSentNumbered reports whether a receiver may have such parts.
@@ -107,7 +100,7 @@ func (m *Message) mayHaveSentNumbered() bool {
 // sentNumbering returns the Past.SentNumbering for the next attempt.
 func (m *Message) sentNumbering() record.Numbering {
 	current, earlier := m.payload.Envelope.Numbering, m.keys.past.SentNumbering
-	mayBeWeaker := isUnnamed(current) && earlier.At != "" // a warning must not replace a refusal
+	mayBeWeaker := current.Unnamed && earlier.At != "" // a warning must not replace a refusal
 	if m.mayHaveSentNumbered() && !mayBeWeaker {
 		return current
 	}

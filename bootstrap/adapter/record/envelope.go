@@ -111,11 +111,19 @@ type Numbering struct {
 	At string `json:"at"`
 	// Lookup is the fingerprint of the result that has decided the order, or 0 if that cannot be compared.
 	Lookup ports.Digest `json:"lookup,omitempty"`
+	// Unnamed is set if the parts have unequal content, but also differ in metadata that their keys lack. Lookup is then
+	// payload.Made.Unnamed.
+	Unnamed bool `json:"unnamed,omitempty"`
+}
+
+// SameSplit reports whether both describe one service in the same way, so that their Lookup can be compared.
+func (n Numbering) SameSplit(other Numbering) bool {
+	return n.At == other.At && n.Unnamed == other.Unnamed
 }
 
 // Contradicts reports whether two attempts of one split are known to have had different results of the lookup.
 func (n Numbering) Contradicts(other Numbering) bool {
-	return n.At == other.At && n.Lookup != 0 && other.Lookup != 0 && n.Lookup != other.Lookup
+	return n.SameSplit(other) && n.Lookup != 0 && other.Lookup != 0 && n.Lookup != other.Lookup
 }
 
 // With adds what only a later attempt has done.

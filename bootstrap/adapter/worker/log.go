@@ -120,5 +120,5 @@ func (m *messageLog) findParent(batch ports.Batch) {
 }
 
 // mayRenumberText describes flow.NoteMayRenumber in the log and the history.
-const mayRenumberText = "a message was split again, and only their order identifies its parts; if a lookup has changed that order since the " +
-	"earlier attempt, the receiver may drop a new part as a repeat: check what it has, and split before any step with now() or a random value"
+const mayRenumberText = "a message was split again, and a repeated lookup may have given a new part the key of an earlier one, which " +
+	"the receiver would drop: check what it has, and split in a separate step, before any step with now() or a random value"
