@@ -13,12 +13,13 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/store"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/testmount"
 )
 
 // A real file system runs full: what was taken stays, what waits is written when there is room.
 func TestFullFileSystem(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root may mount a small file system")
+	if !testmount.IsPrivate() {
+		t.Skip("mounting a small file system needs root, and the command unshare")
 	}
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64m"); err != nil {

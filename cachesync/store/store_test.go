@@ -19,10 +19,12 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
 	"github.com/understudy-ha/understudy/internal/loggroup"
+	"github.com/understudy-ha/understudy/internal/testmount"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
 func TestMain(m *testing.M) {
+	testmount.Enter()
 	if phase := os.Getenv(brokenPhase); phase != "" {
 		writeUntilBroken(phase, os.Getenv(brokenDir))
 		return

@@ -538,7 +538,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"test/e2e/..."},
 		// interloktest is bytes and timers only, written apart from what it tests.
-		ours: []string{"test/e2e/...", "proto/gen/...", "failover/interlok/interloktest", "internal/freeport", "internal/testserver", "internal/durable"},
+		ours: []string{"test/e2e/...", "proto/gen/...", "failover/interlok/interloktest", "internal/freeport", "internal/testserver", "internal/testmount", "internal/durable"},
 		third: []string{
 			"google.golang.org/...", "golang.org/x/net/ipv4", "golang.org/x/sys/unix", "github.com/gofrs/flock", "gopkg.in/yaml.v3",
 			"github.com/ProtonMail/go-crypto/...", "golang.org/x/crypto/ssh", // the examples need keys
@@ -554,7 +554,7 @@ var importRules = []importRule{
 // testImports are the modules that tests may import whatever the rule of their package says.
 var testImports = []string{
 	"go.uber.org/goleak",
-	module + "/internal/boottime", module + "/internal/leaktest", module + "/internal/freeport", module + "/internal/testserver",
+	module + "/internal/boottime", module + "/internal/leaktest", module + "/internal/freeport", module + "/internal/testserver", module + "/internal/testmount",
 	// Starts PostgreSQL and MariaDB.
 	module + "/test/e2e/cluster",
 	// Judges whether a history is linearizable.

@@ -6,14 +6,12 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
-	"os/exec"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/testmount"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -22,31 +20,18 @@ var levelFlag = flag.String("level", "0.6", "the compatibility level of the adap
 // patience bounds every wait. It is no expectation of how long anything takes.
 const patience = 2 * time.Minute
 
-// privateMounts is set in the environment of a test process that has a mount namespace of its own.
-const privateMounts = "UNDERSTUDY_ALARMS_PRIVATE_MOUNTS"
-
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if !testing.Short() && os.Getenv(privateMounts) == "" {
-		enterMountNamespace()
+	if !testing.Short() {
+		testmount.Enter()
 	}
 	os.Exit(m.Run())
-}
-
-// enterMountNamespace starts the test program again in a private mount namespace. It returns if that is not permitted.
-func enterMountNamespace() {
-	unshare, err := exec.LookPath("unshare")
-	if err != nil || exec.Command(unshare, "--mount", "true").Run() != nil {
-		return
-	}
-	err = syscall.Exec(unshare, slices.Concat([]string{unshare, "--mount"}, os.Args), append(os.Environ(), privateMounts+"=1"))
-	fmt.Fprintln(os.Stderr, "enter a mount namespace:", err)
 }
 
 // useMemory puts the folders of the groups into memory if it can, so that a slow disk stalls no workflow.
 func useMemory(t *testing.T) {
 	t.Helper()
-	if os.Getenv(privateMounts) == "" {
+	if !testmount.IsPrivate() {
 		return
 	}
 	dir, err := os.MkdirTemp("", "alarms") //nolint:usetesting // the user postgres has to reach it, by a path that suits a socket

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/testmount"
 	"github.com/understudy-ha/understudy/internal/testserver"
 )
 
@@ -109,7 +110,7 @@ func withMode(path string, mode os.FileMode) fault {
 // smallDisk mounts a small file system on a folder, and returns the fault that fills it. It returns nil if the test cannot mount.
 func smallDisk(t *testing.T, folder string) fault {
 	t.Helper()
-	if os.Getenv(privateMounts) == "" {
+	if !testmount.IsPrivate() {
 		t.Logf("a full disk is not tested, because a mount on %s needs root", folder)
 		return nil
 	}

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/understudy-ha/understudy/internal/testmount"
 )
 
 // network is a switch, a namespace with a bridge in it, and hosts, each a namespace with a cable to the switch.
@@ -26,8 +28,8 @@ func needNetwork(t testing.TB) {
 	if os.Getenv("UNDERSTUDY_NETNS") == "" {
 		t.Skip("network namespaces are made only when UNDERSTUDY_NETNS=1 asks for it, as make e2e does")
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
+	if !testmount.IsPrivate() {
+		t.Skip("network namespaces need root, and the command unshare")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("no ip command: apt-get install iproute2")

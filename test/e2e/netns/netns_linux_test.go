@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/testmount"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -34,6 +35,7 @@ var built = sync.OnceValues(func() (cluster.Binaries, error) {
 })
 
 func TestMain(m *testing.M) {
+	testmount.Enter()
 	code := m.Run()
 	if dir, err := distDir(); err == nil {
 		_ = os.RemoveAll(dir)
