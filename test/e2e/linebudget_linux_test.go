@@ -32,7 +32,7 @@ func TestBudgetOfALine(t *testing.T) {
 		limit float64
 		count func() uint64
 	}{
-		{"allocations of the master's host", 210, func() uint64 { return allocationsOf(t, master) }},
+		{"allocations of the master's host", 200, func() uint64 { return allocationsOf(t, master) }},
 		{"records of a standby's log", 0.05, func() uint64 { return storeCommitsOf(t, standby) }},
 		{"bytes read by a standby's mirror, which also relays the history", 600, func() uint64 { return mirrorIO(t, standby).read }},
 		{"bytes written by that mirror", 1000, func() uint64 { return mirrorIO(t, standby).written }},
