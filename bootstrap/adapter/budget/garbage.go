@@ -4,12 +4,12 @@ package budget
 // often while much content is in flight. With many small messages and a small heap it runs less often: it would take a quarter
 // of the processor time.
 const (
-	usualGCPercent, tightGCPercent, looseGCPercent = 100, 25, 200
+	usualGCPercent, tightGCPercent, looseGCPercent = 100, 25, 150
 	// The percentage is lowered when tightFrom bytes are reserved, and restored below tightUntil. The gap keeps changes rare: each
 	// one pauses the process.
 	tightFrom, tightUntil = 16 << 20, 8 << 20
 	// It is raised below a live heap of looseBelow bytes, and restored from looseUntil. The heap is read after every heapEvery changes.
-	looseBelow, looseUntil, heapEvery = 24 << 20, 32 << 20, 4096
+	looseBelow, looseUntil, heapEvery = 24 << 20, 28 << 20, 4096
 )
 
 // BoundGarbage lets the budget change the GC percentage with set, which is debug.SetGCPercent outside of tests.
