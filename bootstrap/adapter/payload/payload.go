@@ -12,7 +12,8 @@ import (
 
 // Options are the same for all messages of a workflow in one term.
 type Options struct {
-	Codec ports.Codec
+	Codec     ports.Codec
+	Envelopes record.EnvelopeEncoder
 	// Mirrored is set if a mirror gets the snapshots. Limit is the size of the largest one that it takes, or 0.
 	Mirrored bool
 	Limit    int64
@@ -23,8 +24,6 @@ type Options struct {
 	// KeepsForOnError is set if an on-error wants the message as it was received. It gets the credentials in OnErrorReads.
 	KeepsForOnError bool
 	OnErrorReads    map[string]bool
-
-	envelopes record.EnvelopeEncoder
 }
 
 // Payload is the content of a message. It is empty until Receive, Resume or BeginPart. It is not safe for concurrent use.

@@ -4,23 +4,26 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
-	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// EnvelopeEncoder encodes the envelopes of one workflow. The fields that come from the adapter file are encoded only when they change.
-// The zero value is ready to use, and safe for concurrent use.
+// EnvelopeEncoder encodes the envelopes of one workflow. It has their common fields, Route and Writers, already encoded. The zero value
+// encodes each envelope in full.
 type EnvelopeEncoder struct {
-	last atomic.Pointer[commonFields]
+	route   string
+	writers []ports.Writer
+	encoded []byte
 }
 
-// commonFields is an envelope with only Route, Writers and Layout, and its encoding.
-type commonFields struct {
-	Envelope
-	encoded []byte
+// NewEnvelopeEncoder returns the encoder for a workflow with these fields.
+func NewEnvelopeEncoder(route string, writers []ports.Writer) EnvelopeEncoder {
+	return EnvelopeEncoder{route: route, writers: writers, encoded: Envelope{Route: route, Writers: writers}.Encode()}
 }
 
 // usualFields are the other fields that most messages have.
 type usualFields struct {
+	Layout      string `json:"layout,omitempty"`
 	Occurrence  string `json:"occurrence,omitempty"`
 	Labelled    bool   `json:"labelled,omitempty"`
 	HasOriginal bool   `json:"hasOriginal,omitempty"`
@@ -28,20 +31,15 @@ type usualFields struct {
 
 // Encode returns the same bytes as Envelope.Encode.
 func (x *EnvelopeEncoder) Encode(e *Envelope) []byte {
-	if !e.isUsual() {
+	hasCommon := x.encoded != nil && e.Route == x.route && slices.Equal(e.Writers, x.writers)
+	if !hasCommon || !e.isUsual() {
 		return e.Encode()
 	}
-	common := x.last.Load()
-	if common == nil || common.Route != e.Route || common.Layout != e.Layout || !slices.Equal(common.Writers, e.Writers) {
-		common = &commonFields{Envelope: Envelope{Route: e.Route, Writers: slices.Clone(e.Writers), Layout: e.Layout}}
-		common.encoded = common.Encode()
-		x.last.Store(common)
-	}
-	own, _ := json.Marshal(usualFields{e.Occurrence, e.Labelled, e.HasOriginal}) // it has only a string and flags
-	return joinObjects(common.encoded, own)
+	own, _ := json.Marshal(usualFields{e.Layout, e.Occurrence, e.Labelled, e.HasOriginal}) // it has only strings and flags
+	return joinObjects(x.encoded, own)
 }
 
-// isUsual reports whether the envelope has nothing but commonFields and usualFields.
+// isUsual reports whether the envelope has nothing but the common fields and usualFields.
 func (e Envelope) isUsual() bool {
 	e.Route, e.Writers, e.Layout = "", nil, ""
 	e.Occurrence, e.Labelled, e.HasOriginal = "", false, false
