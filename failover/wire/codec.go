@@ -148,7 +148,7 @@ var (
 	errUnsealed   = &Error{Cause: Unsealed, Detail: "the sender has no key, this node has one: set failover.key.file on both"}
 	errNoSeal     = &Error{Cause: Malformed, Detail: "it is too short for a sealed datagram"}
 	errUnknownKey = &Error{Cause: UnknownKey, Detail: "it is sealed with a key that this node does not have: compare 'bootstrap keygen --show' on both, or another cluster uses this group and port"}
-	errForged     = &Error{Cause: Forged, Detail: "its seal is wrong: compare cluster.name on both nodes, and give each cluster its own key. If the names are equal, the datagram was damaged or forged"}
+	errForged     = &Error{Cause: Forged, Detail: "its seal is wrong: probably cluster.name differs between the nodes, or another cluster uses this key. Otherwise the datagram was damaged or forged"}
 )
 
 func (c *Codec) find(id [keyIDSize]byte) (sealer, bool) {
