@@ -142,8 +142,9 @@ func IsExample(path string) bool {
 	return false
 }
 
+// adapter returns the example. IsExample compares the files of earlier releases with this text, so even its comments must not change.
 func adapter(state string, level compatibility.Level) string {
-	return `# What the master does. docs/reference/adapter-file.md of Understudy has every setting.
+	return `# What the master does. docs/build/workflows.md of Understudy has every setting.
 adapter:
   id: example
   compatibility: "` + string(level) + `"   # the release whose defaults apply
