@@ -19,8 +19,8 @@ func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []por
 	for _, b := range made {
 		for i := range b.Parts() {
 			part := b.Part(i)
-			for key := range keys {
-				if value := part.Meta(key); value != "" && !isNamedBy(part, value) {
+			for key, value := range part.Metadata() {
+				if keys[key] && value != "" && !isNamedBy(part, value) {
 					sum += ports.DigestOf(parents[n].String(), digests[n].String(), key, value)
 				}
 			}
