@@ -21,16 +21,16 @@ func (e *election) isBlankLocked() bool { return e.isMirrorEmptyLocked() && !e.h
 func (e *election) lacksBackupLocked() bool { return e.health.backupOn != "" && e.isBlankLocked() }
 
 // findBackup records which other node has a backup, and reports whether this node must wait for it. A node that is down still counts,
-// because it keeps its backup.
+// because it keeps its backup, but only until this node has had a mirror: that ends the restore.
 func (s successors) findBackup(ctx context.Context) (mustWait bool) {
 	e := s.election
 	e.mu.Lock()
-	blank := e.isBlankLocked()
+	blank, hadData := e.isBlankLocked(), e.health.lineage.HasData
 	e.mu.Unlock()
 	var holder string
 	if blank {
 		for _, peer := range s.reports(ctx) {
-			if peer.HasBackup {
+			if peer.HasBackup && (peer.Alive || !hadData) {
 				holder = peer.Node
 				break
 			}

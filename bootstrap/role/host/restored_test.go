@@ -41,6 +41,14 @@ func TestEmptyNodeWaitsForTheNodeWithABackup(t *testing.T) {
 		if _, r, _ := s.failover.now(); !r.CanLead {
 			t.Errorf("with a mirror it still cannot lead: %s", r.Reason)
 		}
+		departed := peerWithBackup()
+		departed.Left = true
+		s.failover.know(departed)
+		s.mirror.state <- contract.MirrorState{}
+		time.Sleep(time.Minute)
+		if _, r, _ := s.failover.now(); strings.Contains(r.Reason, "backup") {
+			t.Errorf("after the restore it waits for a node that has left: %s", r.Reason)
+		}
 		s.end(t)
 	})
 }
