@@ -277,7 +277,7 @@ CRASH_FIGURES := Engines/^failover$$/(crash|handover)|Engines/(etcd|nats|kuberne
 # $(call measure,PACKAGE,BENCHMARKS,ITERATIONS,FLAGS)
 measure = UNDERSTUDY_DIST=$(CURDIR)/dist UNDERSTUDY_NETNS=1 UNDERSTUDY_CONNECTORS=1 go test -vet=off $(1) -run='^$$' -bench='$(2)' -benchtime=$(3)x $(4) | grep --line-buffered . | tee -a dist/figures.txt
 .PHONY: figures
-figures: dist servers $(KAFKA) ## as root on an idle machine: measure for about ten minutes, and write the figures of the manual and the README; ROUNDS=9
+figures: dist servers $(KAFKA) ## as root on an idle machine: measure for about twenty minutes, and write the figures of the manual and the README; ROUNDS=9
 	@[ $$(id -u) -eq 0 ] && hash ip keepalived psql java || { echo "make figures needs root, iproute2, keepalived, PostgreSQL and Java"; exit 1; }
 	@mkdir -p dist && printf 'version: %s\ncores: %s\nrounds: %s\n' $(VERSION) $$(nproc) $(ROUNDS) > dist/figures.txt
 	$(call measure,./test/e2e,Everyday,1)
