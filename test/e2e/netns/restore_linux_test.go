@@ -131,7 +131,9 @@ func byManual(t testing.TB, command, file string) []string {
 // restore starts the nodes from the backup of TestRestore, and checks each payment.
 func (p payments) restore(file string) {
 	for _, node := range p.Nodes {
-		p.prints(node, "1 in flight, 1 failed, 2 finished", byManual(p.t, "restore", file)...)
+		command := byManual(p.t, "restore", file)
+		p.prints(node, "differs from the release in the backup", command...) // these nodes have other workflows
+		p.prints(node, "1 in flight, 1 failed, 2 finished", append(command, "--release", "backup")...)
 	}
 	_, err := os.Stat(filepath.Join(p.Nodes[0].Dir, "data", "oauth2", "of-an-earlier-release"))
 	p.check(err)
