@@ -12,8 +12,7 @@ import (
 
 // Options are the same for all messages of a workflow in one term.
 type Options struct {
-	Codec     ports.Codec
-	Envelopes record.EnvelopeEncoder
+	Codec ports.Codec
 	// Mirrored is set if a mirror gets the snapshots. Limit is the size of the largest one that it takes, or 0.
 	Mirrored bool
 	Limit    int64

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
@@ -65,7 +63,6 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 	l := &Loop{Workflow: w, term: t, finished: make(chan struct{})}
 	l.payloads = payload.Options{
 		Codec:           t.Codec,
-		Envelopes:       record.NewEnvelopeEncoder(w.Policy.Route.String(), slices.Concat(w.Policy.Writers...)),
 		Mirrored:        !t.Unmirrored,
 		Limit:           t.MaxMirrored,
 		Encodes:         !t.Unmirrored || w.Config.Metrics.Slices > 0,
