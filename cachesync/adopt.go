@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/entryops"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 )
 
 // Adoption. A former master that ran in isolation has a diverged log: it may hold messages that no other node has, namely those received
@@ -133,7 +134,7 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 
 // adoptEntry writes the changes that newsLocked returns for one of the standby's in-flight messages, and reports whether the message itself
 // was adopted. The changes need not be committed before the standby's table is replaced, because the replacing snapshot contains them.
-// They are sent in one batch, so that no crash leaves a node with the payload but without its step, its hold or its possible-duplicate mark.
+// They are one group, so that no crash leaves a node with the payload but without its step, its hold or its possible-duplicate mark.
 func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry) (taken bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -146,15 +147,11 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 		return false, err
 	}
 	id, index := e.MessageID, r.table.Position().Index+1
-	for i := range ops[:len(ops)-1] {
-		r.writeLocked(g, ops[i], true, nil)
-	}
-	r.writeLocked(g, ops[len(ops)-1], false, func(result cluster.CommitResult, _ error) {
-		if result == cluster.Committed {
+	r.writeOwnLocked(g, func(outcomes []logentry.Outcome) {
+		if outcomes[len(outcomes)-1].Result == cluster.Committed {
 			r.notifyAdopted(g, id, index)
 		}
-	})
-	g.log.join(index)
+	}, ops...)
 	for _, other := range g.links {
 		other.wakeUp()
 	}
@@ -221,16 +218,12 @@ func (r *Replicator) keepOwnLocked(g *masterState) {
 			if taken {
 				messages++
 			}
-			first := r.table.Position().Index + 1
-			for _, op := range ops {
-				r.writeLocked(g, op, true, nil)
-			}
-			g.log.join(first)
+			r.writeOwnLocked(g, nil, ops...)
 		}
 		o.sortLocked(r, c.Finished)
 	}
 	for _, op := range o.ops(r.config.Limits) {
-		r.writeLocked(g, op, true, nil)
+		r.writeOwnLocked(g, nil, op)
 	}
 	if messages > 0 || o.any() {
 		r.log.Warn("mirror: this node had messages that the one from which it has taken the table had not; it keeps them", "messages", messages,

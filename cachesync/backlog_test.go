@@ -1,56 +1,57 @@
 package cachesync
 
 import (
-	"math/rand/v2"
-	"slices"
+	"math"
 	"testing"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
-// A backlog is a slice of entries, whatever blocks it has.
-func TestBacklogKeepsWhatIsNeeded(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	b := backlog{before: 7}
-	var want []ledger.LogEntry // after b.before
-	for next := uint64(8); next < 20_000; {
-		for range random.IntN(3 * blockEntries) {
-			e := ledger.LogEntry{Position: cluster.Position{Index: next}, Op: cluster.Op{Payload: make([]byte, random.IntN(100))}}
-			b.push(e)
-			want, next = append(want, e), next+1
+// backlogOfTens has the indexes 11 to 40 in three groups of this size.
+func backlogOfTens() (b *backlog, size int) {
+	b = &backlog{before: 10}
+	for range 3 {
+		entries := make([]ledger.LogEntry, 10)
+		for i := range entries {
+			entries[i].Position.Index = b.last() + 1 + uint64(i)
 		}
-		n := random.IntN(len(want) + 1)
-		if random.IntN(3) == 0 {
-			n = min(n, 3)
-		}
-		b.dropTo(b.before + uint64(n))
-		want = want[n:]
-		if b.last() != next-1 || b.before != next-1-uint64(len(want)) {
-			t.Fatalf("it has %d to %d, want %d up to %d", b.before, b.last(), len(want), next-1)
-		}
-		skip, limit := random.IntN(len(want)+1), random.IntN(100_000)
-		size, batch := 0, 0
-		for i := range want[skip:] {
-			if n := want[skip+i].Size(); batch == i && (i == 0 || size+n <= limit) {
-				batch++
+		b.push(loggroup.Of(entries...))
+	}
+	return b, b.size / 3
+}
+
+func TestBacklogContinuesFromAnyIndex(t *testing.T) {
+	b, size := backlogOfTens()
+	for after := uint64(10); after <= 40; after++ {
+		for limit, count := range map[int]uint64{1: 1, 2*size - 1: 1, 2 * size: 2, math.MaxInt: 3} {
+			groups, bytes := b.take(after, limit)
+			last := after
+			for _, e := range loggroup.AppendEntries(nil, groups) {
+				last++
+				if e.Position.Index != last {
+					t.Fatalf("after %d: index %d, want %d", after, e.Position.Index, last)
+				}
 			}
-			size += want[skip+i].Size()
-		}
-		if got := b.after(b.before + uint64(skip)); got != size {
-			t.Fatalf("%d bytes after %d, want %d", got, skip, size)
-		}
-		got, _ := b.take(nil, b.before+uint64(skip), limit)
-		if !slices.EqualFunc(got, want[skip:skip+batch], func(a, b ledger.LogEntry) bool { return a.Position == b.Position }) {
-			t.Fatalf("%d entries taken after %d, want %d", len(got), skip, batch)
+			if want := min(40, (after/10+count)*10); last != want || bytes != len(groups)*size {
+				t.Errorf("after %d with a limit of %d: %d bytes up to %d, want up to %d", after, limit, bytes, last, want)
+			}
 		}
 	}
-	if b.dropTo(b.last()); b.after(b.before) != 0 {
-		t.Error("something is left")
+}
+
+func TestBacklogKeepsWhatIsNeeded(t *testing.T) {
+	b, size := backlogOfTens()
+	all := b.groups.all()
+	for index := uint64(10); index <= 45; index++ {
+		b.dropTo(index)
+		if kept := 4 - int(index/10); b.before != index/10*10 || b.last() != 40 || b.after(0) != kept*size || b.after(index) != kept*size {
+			t.Errorf("dropped to %d: it has %d bytes from %d to %d", index, b.after(0), b.before, b.last())
+		}
 	}
-	for _, block := range append(b.blocks.all(), b.spare...) {
-		if slices.ContainsFunc(block, func(e logged) bool { return e.Op.Payload != nil }) {
-			t.Fatal("the payload of a forgotten entry is kept")
+	for _, dropped := range all {
+		if dropped.group != nil {
+			t.Error("a dropped group is still referenced")
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // Peers is the other nodes of the cluster. All methods may be called from several goroutines.
@@ -69,10 +70,14 @@ type Answer struct {
 	// Tail has the entries from Hello.Position to Position, or is nil. TakesTail is set if the standby understands Batch.Tail.
 	Tail      []ledger.LogEntry
 	TakesTail bool
+	// TakesGroups is set by a transport that can carry Batch.Groups to this standby.
+	TakesGroups bool
 }
 
-// Batch is a sequence of consecutive log entries. An empty Batch is a heartbeat.
+// Batch is a consecutive part of the log. An empty Batch is a heartbeat.
 type Batch struct {
+	// A standby with Answer.TakesGroups gets Groups, and any other gets their operations as Entries.
+	Groups  []*loggroup.Group
 	Entries []ledger.LogEntry
 	// Member is set if commits wait for the receiving standby. Record implies this, but older versions without Records need the flag.
 	Member bool

@@ -2,11 +2,12 @@ package cachesync
 
 import (
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
@@ -28,46 +29,80 @@ const callerLimit = 32 << 10
 //
 // A change with Op.More is sent to the standbys with the next change, or with the next heartbeat if none follows.
 func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle Settle) {
-	switch op.Kind {
-	case cluster.OpElsewhere:
-		r.refuse(settlement{settle, cluster.Invalid, errors.New("only the mirrors themselves write that a message was finished elsewhere")})
-		return
-	case cluster.OpReceived:
-		if fault := r.journal.fault(); fault != nil {
-			r.refuse(settlement{settle, cluster.NoRoom, fault})
-			return
+	r.CommitGroup(term, []ledger.LogEntry{{Op: op}}, func(outcomes []logentry.Outcome) {
+		if o := outcomes[0]; settle != nil && (!quiet || o.Result != cluster.Committed) {
+			settle(o.Result, o.Err)
 		}
-	}
-	more := op.More
-	op.More = false // a hint for sending, which does not go into the log
-	r.mu.Lock()
-	g := r.leadingLocked(term)
-	if g != nil {
-		if op.Kind == cluster.OpHeld && op.Step == cluster.NotDelivered && g.sentElsewhere[op.MessageID] {
-			op.Step = ""
-		}
-		r.settler.expectHelp(true)
-		r.writeLocked(g, op, quiet, settle)
-		r.settler.expectHelp(false)
-		if !more {
-			for _, k := range g.links {
-				k.pumpLocked(false, callerLimit)
-			}
-		}
-		r.flushJournalLocked(g, more)
-	}
-	r.mu.Unlock()
-	if g != nil {
-		r.settler.help()
-		return
-	}
-	if settle == nil {
-		return
-	}
-	r.refuse(settlement{settle, cluster.NotLeading, fmt.Errorf("%w: %v", ErrNotLeading, term)})
+	})
 }
 
-// refuse settles a change that was not written.
+// CommitGroup is Commit for several changes. Each is accepted or refused separately. The accepted ones become one entry of the log, unless
+// they exceed Config.MessageBytes. It takes ownership of changes, of which only Op is set. settle is called once, with an outcome for each.
+func (r *Replicator) CommitGroup(term cluster.Term, changes []ledger.LogEntry, settle func([]logentry.Outcome)) {
+	s := settlement{settle: settle, outcomes: make([]logentry.Outcome, len(changes))}
+	if r.screen(changes, s.outcomes) == 0 {
+		r.refuse(s)
+		return
+	}
+	more := changes[len(changes)-1].Op.More
+	r.mu.Lock()
+	g := r.leadingLocked(term)
+	if g == nil {
+		r.mu.Unlock()
+		r.refuse(s.notLeading(term))
+		return
+	}
+	for i := range changes {
+		if op := &changes[i].Op; op.Kind == cluster.OpHeld && op.Step == cluster.NotDelivered && g.sentElsewhere[op.MessageID] {
+			op.Step = ""
+		}
+	}
+	for outcomes := s.outcomes; len(changes) > 0; {
+		n := fitInGroup(changes, min(r.config.MessageBytes, writeBytes))
+		r.writeLocked(g, changes[:n], outcomes[:n])
+		changes, outcomes = changes[n:], outcomes[n:]
+	}
+	r.settler.expectHelp(true)
+	r.settleWhenCommittedLocked(g, s)
+	r.settler.expectHelp(false)
+	if !more {
+		for _, k := range g.links {
+			k.pumpLocked(false, callerLimit)
+		}
+	}
+	r.flushJournalLocked(g, more)
+	r.mu.Unlock()
+	r.settler.help()
+}
+
+// fitInGroup returns how many changes, from the first on, have at most limit bytes; at least one.
+func fitInGroup(changes []ledger.LogEntry, limit int) int {
+	for i := range changes {
+		limit -= changes[i].Size()
+		if limit < 0 {
+			return max(i, 1)
+		}
+	}
+	return len(changes)
+}
+
+// screen sets the outcomes of the changes that are refused whatever the table has, and returns the number of the others.
+func (r *Replicator) screen(changes []ledger.LogEntry, outcomes []logentry.Outcome) (open int) {
+	fault := r.journal.fault()
+	for i := range changes {
+		switch kind := changes[i].Op.Kind; {
+		case kind == cluster.OpElsewhere:
+			outcomes[i] = logentry.Outcome{Result: cluster.Invalid, Err: errors.New("only the mirrors themselves write that a message was finished elsewhere")}
+		case kind == cluster.OpReceived && fault != nil:
+			outcomes[i] = logentry.Outcome{Result: cluster.NoRoom, Err: fault}
+		default:
+			open++
+		}
+	}
+	return open
+}
+
+// refuse settles changes that were not written.
 func (r *Replicator) refuse(refusal settlement) {
 	if !r.settler.add(refusal) {
 		refusal.give() // Run has ended, and the settler with it
@@ -104,44 +139,72 @@ func (r *Replicator) leadingLocked(term cluster.Term) *masterState {
 	return g
 }
 
-// writeLocked validates a change against the table, appends it to table, log and journal if it is accepted, and queues its callback.
-func (r *Replicator) writeLocked(g *masterState, op cluster.Op, quiet bool, settle Settle) {
-	if op.Time.IsZero() {
-		op.Time = time.Now()
-	}
-	op.Time = op.Time.UTC().Truncate(time.Millisecond) // the precision of the protocol, so that all tables are equal
-	w := waiting{settle: settle, quiet: quiet, result: cluster.Committed}
-	verdict, err := r.table.Decide(&op)
-	switch verdict {
-	case ledger.Accept:
-		entry := ledger.LogEntry{Position: cluster.Position{Term: g.term, Index: r.table.Position().Index + 1}, Op: op}
-		if op.Kind == cluster.OpStepped {
-			entry.Excerpt = loggroup.FindOriginal(op.Payload, r.table.Payload(op.MessageID))
+// writeLocked offers the changes without an outcome to the table, and appends the accepted ones to log and journal as one group.
+func (r *Replicator) writeLocked(g *masterState, changes []ledger.LogEntry, outcomes []logentry.Outcome) {
+	accepted, now := changes[:0], time.Now()
+	for i := range changes {
+		if outcomes[i].Result != 0 {
+			continue
 		}
-		if err := r.table.Apply(&entry); err != nil {
-			// Unreachable: Decide accepted the change, and there is no other writer.
-			panic(fmt.Sprintf("cachesync: the ledger refuses what it has accepted: %v", err))
+		e := &changes[i]
+		if e.Op.Time.IsZero() {
+			e.Op.Time = now
 		}
-		g.log.push(entry)
-		r.journal.changedLocked(r.table, &entry)
-	case ledger.InFlight:
-	case ledger.DoneBefore:
-		w.result = cluster.DoneBefore
-	case ledger.Invalid:
-		w.result, w.err = cluster.Invalid, err
+		e.Op.Time = e.Op.Time.UTC().Truncate(time.Millisecond) // the precision of the protocol, so that all tables are equal
+		e.Op.More = false                                      // a hint for sending, which does not go into the log
+		verdict, previous, err := r.table.Write(e)
+		outcomes[i] = logentry.Outcome{Result: resultOf(verdict), Err: err}
+		if verdict != ledger.Accept {
+			continue
+		}
+		if e.Op.Kind == cluster.OpStepped {
+			e.Excerpt = loggroup.FindOriginal(e.Op.Payload, previous)
+		}
+		r.journal.changedLocked(r.table, &e.Op)
+		accepted = append(accepted, *e)
 	}
-	w.index = r.table.Position().Index
-	g.waiting.push(w)
+	if len(accepted) < len(changes) {
+		accepted = slices.Clone(accepted) // the log must not retain the refused payloads
+	}
+	if len(accepted) > 0 {
+		group := loggroup.Of(accepted...)
+		g.log.push(group)
+		r.journal.loggedLocked(group)
+	}
+}
+
+// settleWhenCommittedLocked delays a settlement until all that has been written so far is committed.
+func (r *Replicator) settleWhenCommittedLocked(g *masterState, s settlement) {
+	g.waiting.push(waiting{index: r.table.Position().Index, settlement: s})
 	g.advanceLocked(r)
 }
 
-// waiting is a change that is not settled yet.
+// writeOwnLocked writes changes that the mirror makes itself, as one group. settle may be nil.
+func (r *Replicator) writeOwnLocked(g *masterState, settle func([]logentry.Outcome), ops ...cluster.Op) {
+	changes := make([]ledger.LogEntry, len(ops))
+	for i := range ops {
+		changes[i].Op = ops[i]
+	}
+	s := settlement{settle: settle, outcomes: make([]logentry.Outcome, len(ops))}
+	r.writeLocked(g, changes, s.outcomes)
+	r.settleWhenCommittedLocked(g, s)
+}
+
+func resultOf(verdict ledger.Verdict) cluster.CommitResult {
+	switch verdict {
+	case ledger.Accept, ledger.InFlight:
+		return cluster.Committed
+	case ledger.DoneBefore:
+		return cluster.DoneBefore
+	default:
+		return cluster.Invalid
+	}
+}
+
+// waiting is a commit that is settled when the log is committed up to index.
 type waiting struct {
-	index  uint64 // the change is settled when the log is committed up to here
-	settle Settle
-	quiet  bool
-	result cluster.CommitResult
-	err    error
+	index      uint64
+	settlement settlement
 }
 
 // advanceLocked advances the commit index to what this node's store and every standby that commits wait for have, and settles those
@@ -186,10 +249,7 @@ func (g *masterState) advanceLocked(r *Replicator) {
 		if w.index > g.committed {
 			break
 		}
-		// The callback of a quiet change is called only if the change is refused.
-		if !w.quiet || w.result != cluster.Committed {
-			r.settler.add(settlement{w.settle, w.result, w.err})
-		}
+		r.settler.add(w.settlement)
 		n++
 	}
 	g.waiting.drop(n)
@@ -198,7 +258,7 @@ func (g *masterState) advanceLocked(r *Replicator) {
 // abandonLocked fails the uncommitted changes with NotLeading when the term ends.
 func (g *masterState) abandonLocked(s *settler) {
 	for _, w := range g.waiting.all() {
-		s.add(settlement{w.settle, cluster.NotLeading, fmt.Errorf("%w: %v", ErrNotLeading, g.term)})
+		s.add(w.settlement.notLeading(g.term))
 	}
 	g.waiting.drop(g.waiting.len())
 }

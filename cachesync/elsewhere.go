@@ -203,7 +203,7 @@ func (r *Replicator) remember(g *masterState, ops []cluster.Op) (written []uint6
 			r.mu.Unlock()
 			return nil, errTermEnded
 		}
-		r.writeLocked(g, op, true, nil)
+		r.writeOwnLocked(g, nil, op)
 		written = append(written, r.table.Position().Index)
 		r.mu.Unlock()
 	}

@@ -21,5 +21,6 @@ func (r *Replicator) Table() ledger.Chunk {
 func (r *Replicator) Payload(messageID string) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.table.Payload(messageID)
+	e, _ := r.table.Entry(messageID)
+	return e.Payload
 }

@@ -6,11 +6,11 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
-// groupBytes limits the size of one write to the store. A single change may be larger. A write also includes the changes without a payload
-// that follow for the same message, because an adopted message is only correct with all of them.
-const groupBytes = 8 << 20
+// writeBytes limits the size of one write to the store. A single group may be larger, and is never divided.
+const writeBytes = 8 << 20
 
 // partBytes limits the size of the chunks in which a replacement table is written.
 const partBytes = 1 << 20
@@ -21,18 +21,16 @@ type journal struct {
 	store Store
 	wake  chan struct{}
 	ended chan struct{} // closed when run has returned
-	// changes is the memory for one write, which belongs to the writer.
-	changes []ledger.Change
 
 	// The fields below are guarded by Replicator.mu.
 
 	mu         *sync.Mutex
 	afterWrite func()
-	queue      []journalItem
-	spare      []journalItem // the previous batch's slice, for reuse
+	queue      journalQueue
+	spare      journalQueue // the previous batch's slices, for reuse
 	bytes      int
 	writer     writer
-	// replacing suppresses single changes, because a replacement table that contains them is about to be queued.
+	// replacing suppresses groups, because a replacement table that contains them is about to be queued.
 	replacing bool
 	// due is set when run should write the queue.
 	due bool
@@ -57,15 +55,42 @@ const (
 	background
 )
 
-// journalItem holds exactly one of: a change, a replacement table, a chunk of a replacement table, or a promise.
+// journalQueue is what has yet to be written. changes has the effect of each operation in the groups of items, in order.
+type journalQueue struct {
+	items   []journalItem
+	changes []ledger.Change
+}
+
+// next splits off what one write takes: consecutive groups, or one other item.
+func (q journalQueue) next() (write, rest journalQueue) {
+	items, changes, size := 0, 0, 0
+	for _, item := range q.items {
+		if item.group == nil || items > 0 && size+item.bytes > writeBytes {
+			break
+		}
+		items++
+		changes += len(item.group.Entries())
+		size += item.bytes
+	}
+	items = max(items, 1)
+	return journalQueue{q.items[:items], q.changes[:changes]}, journalQueue{q.items[items:], q.changes[changes:]}
+}
+
+// emptied returns an empty queue with the same memory.
+func (q journalQueue) emptied() journalQueue {
+	clear(q.items)
+	clear(q.changes)
+	return journalQueue{q.items[:0], q.changes[:0]}
+}
+
+// journalItem holds exactly one of: a group with its size, a replacement table, a chunk of a replacement table, or a promise.
 type journalItem struct {
-	change  ledger.Change
+	group   *loggroup.Group
+	bytes   int
 	table   *ledger.Snapshot
 	part    *ledger.Chunk
 	promise *Promise
 }
-
-func (i *journalItem) isChange() bool { return i.table == nil && i.part == nil && i.promise == nil }
 
 func newJournal(store Store, mu *sync.Mutex, afterWrite func()) *journal {
 	return &journal{store: store, mu: mu, afterWrite: afterWrite, wake: make(chan struct{}, 1), ended: make(chan struct{}), moved: sync.NewCond(mu)}
@@ -80,7 +105,7 @@ func (j *journal) fault() error {
 }
 
 func (j *journal) addLocked(item journalItem) {
-	j.queue = append(j.queue, item)
+	j.queue.items = append(j.queue.items, item)
 	j.queued++
 }
 
@@ -99,15 +124,22 @@ func (j *journal) wakeUp() {
 	}
 }
 
-// changedLocked queues the change for a log entry that the table has just applied.
-func (j *journal) changedLocked(table *ledger.Table, e *ledger.LogEntry) {
+// changedLocked records the effect of an operation that the table has just applied. loggedLocked must follow with its group before the lock
+// is released.
+func (j *journal) changedLocked(table *ledger.Table, op *cluster.Op) {
+	if j.store != nil && !j.replacing {
+		j.queue.changes = append(j.queue.changes, table.Changed(op))
+	}
+}
+
+// loggedLocked queues a group. goLocked starts the write.
+func (j *journal) loggedLocked(group *loggroup.Group) {
 	if j.store == nil || j.replacing {
 		return
 	}
-	change := table.Changed(&e.Op)
-	change.Excerpt = e.Excerpt
-	j.bytes += change.Size()
-	j.addLocked(journalItem{change: change}) // goLocked starts the write
+	size := group.Size()
+	j.bytes += size
+	j.addLocked(journalItem{group: group, bytes: size})
 }
 
 // replacedLocked queues a table that replaces the stored one, and starts the write.
@@ -160,21 +192,21 @@ func (j *journal) writeLocked(ticket uint64, by writer) {
 	j.writer = by
 	for j.written < ticket && j.failed == nil {
 		batch := j.queue
-		j.queue, j.spare = j.spare[:0], nil
-		for rest := batch; len(rest) > 0 && j.failed == nil; {
+		j.queue, j.spare = j.spare, journalQueue{}
+		for rest := batch; len(rest.items) > 0 && j.failed == nil; {
+			var next journalQueue
+			next, rest = rest.next()
 			j.mu.Unlock()
-			n, err := j.write(rest)
+			err := j.write(next)
 			j.mu.Lock()
 			if err != nil {
 				j.failLocked(fmt.Errorf("the mirror's store has failed: %w", err))
 				break
 			}
-			j.writtenLocked(rest[:n])
+			j.writtenLocked(next.items)
 			j.afterWrite()
-			rest = rest[n:]
 		}
-		clear(batch)
-		j.spare = batch[:0]
+		j.spare = batch.emptied()
 	}
 	j.writer = noWriter
 	j.moved.Broadcast()
@@ -232,36 +264,30 @@ func (j *journal) failLocked(err error) {
 	j.wakeUp()
 }
 
-// write writes a prefix of items to the store and returns its length.
-func (j *journal) write(items []journalItem) (int, error) {
-	switch first := items[0]; {
+// write passes a result of journalQueue.next to the store.
+func (j *journal) write(next journalQueue) error {
+	switch first := next.items[0]; {
 	case first.table != nil:
 		for part := range first.table.Chunks(partBytes) {
 			if err := j.store.Replace(&part); err != nil {
-				return 0, err
+				return err
 			}
 		}
-		return 1, nil
+		return nil
 	case first.part != nil:
-		return 1, j.store.Replace(first.part)
+		return j.store.Replace(first.part)
 	case first.promise != nil:
-		return 1, j.store.Keep(*first.promise)
+		return j.store.Keep(*first.promise)
 	}
-	changes, size := j.changes[:0], 0
-	for i := range items {
-		if !items[i].isChange() {
-			break
-		}
-		change := &items[i].change
-		n := change.Size()
-		if i > 0 && size+n > groupBytes && (change.Payload || change.MessageID != items[i-1].change.MessageID) {
-			break
-		}
-		changes, size = append(changes, *change), size+n
+	log, keepsLog := j.store.(LogStore)
+	if !keepsLog {
+		return j.store.Append(next.changes)
 	}
-	j.changes = changes
-	defer clear(changes)
-	return len(changes), j.store.Append(changes)
+	groups := make([]*loggroup.Group, len(next.items))
+	for i, item := range next.items {
+		groups[i] = item.group
+	}
+	return log.AppendGroups(groups, next.changes)
 }
 
 func (j *journal) writtenLocked(items []journalItem) {
@@ -271,9 +297,9 @@ func (j *journal) writtenLocked(items []journalItem) {
 			j.durable = item.table.Position()
 		case item.part != nil && item.part.Last:
 			j.durable = item.part.Position
-		case item.isChange():
-			j.durable = item.change.Position
-			j.bytes -= item.change.Size()
+		case item.group != nil:
+			j.durable = item.group.Last()
+			j.bytes -= item.bytes
 		}
 	}
 	j.written += uint64(len(items))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // masterState is the state of one term that this node leads, from the first hello to the last commit. Its mutable fields are guarded by
@@ -376,9 +377,11 @@ func (r *Replicator) open(g *masterState, offers []offer) error {
 		return err
 	}
 	r.table = table
-	g.log.push(begun)
+	group := loggroup.Of(begun)
+	g.log.push(group)
 	if g.exchange == nil {
-		r.journal.changedLocked(r.table, &begun)
+		r.journal.changedLocked(r.table, &begun.Op)
+		r.journal.loggedLocked(group)
 		r.journal.goLocked()
 	}
 	members, last := r.firstSetLocked(offers)

@@ -59,6 +59,8 @@ type link struct {
 type lane struct {
 	cancel context.CancelCauseFunc
 	out    Stream
+	// takesGroups is Answer.TakesGroups.
+	takesGroups bool
 	// tail is nil unless it has yet to be sent in place of a snapshot.
 	tail []ledger.LogEntry
 	// ready is set once the first batch and the snapshot, if any, have been sent. From then on any goroutine may send batches.
@@ -187,7 +189,7 @@ func (k *link) runStream() (connected bool, err error) {
 	case <-ctx.Done():
 		return true, context.Cause(ctx)
 	}
-	return true, k.replicate(ctx, cancel, stream, answer.Position)
+	return true, k.replicate(ctx, cancel, stream, answer)
 }
 
 // refused ends this node's term if err shows that the peer follows a higher term.
@@ -244,22 +246,22 @@ func (k *link) outrunLocked() {
 }
 
 // replicate serves one stream until it breaks, and returns why.
-func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, stream Stream, position cluster.Position) error {
+func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, stream Stream, answer Answer) error {
 	k.r.mu.Lock()
 	if k.r.masterState != k.masterState {
 		k.r.mu.Unlock()
 		return errTermEnded
 	}
 	if k.stream == nil || k.stream.closing {
-		k.beginStreamLocked(position, nil)
+		k.beginStreamLocked(answer.Position, nil)
 		k.r.reviewLocked(k.masterState)
 	}
-	k.stream.cancel, k.stream.out = cancel, stream
+	k.stream.cancel, k.stream.out, k.stream.takesGroups = cancel, stream, answer.TakesGroups
 	k.r.mu.Unlock()
 
 	var receiving sync.WaitGroup
 	receiving.Go(func() { cancel(k.receive(stream)) })
-	if err := k.send(ctx, stream, position); !errors.Is(err, io.EOF) {
+	if err := k.send(ctx, stream, answer.Position); !errors.Is(err, io.EOF) {
 		cancel(err)
 	}
 	// After io.EOF the receiving goroutine gets the cause and returns without being cancelled.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // send is the sending half of a stream. It sends the in-sync set, adopts what only the standby has (adopt.go), sends a snapshot if one is
@@ -86,7 +87,7 @@ func (k *link) pumpLocked(heartbeat bool, limit int) {
 		k.r.journal.goLocked() // master and standby write the batch to their stores at the same time
 		k.r.mu.Unlock()
 		err := lane.out.SendBatch(&lane.batch)
-		clear(lane.batch.Entries)
+		lane.batch.release()
 		k.r.mu.Lock()
 		if err != nil {
 			if !errors.Is(err, io.EOF) { // after io.EOF the receiving half reports the cause
@@ -123,7 +124,7 @@ func (k *link) sendFirst(stream Stream, batch *Batch) error {
 	k.noteSentLocked(size, batch)
 	k.r.mu.Unlock()
 	err := stream.SendBatch(batch)
-	clear(batch.Entries)
+	batch.release()
 	return err
 }
 
@@ -231,13 +232,23 @@ func (k *link) setDueLocked() bool {
 
 // takeLocked puts the next entries into the batch and returns their size.
 func (k *link) takeLocked(b *Batch) int {
-	var size int
 	limit := k.r.config.MessageBytes
 	if !k.set.counts() && k.pulse.roundTrip < farAway {
 		limit = min(limit, joinerBatch)
 	}
-	b.Entries, size = k.progress.take(&k.masterState.log, b.Entries, limit)
+	groups, size := k.progress.take(&k.masterState.log, limit)
+	if k.stream.takesGroups {
+		b.Groups = groups
+	} else {
+		b.Entries = loggroup.AppendEntries(b.Entries, groups)
+	}
 	return size
+}
+
+// release drops the log from a batch that has been sent.
+func (b *Batch) release() {
+	clear(b.Entries)
+	b.Groups = nil
 }
 
 // receive is the receiving half of a stream.

@@ -3,8 +3,8 @@ package cachesync
 import (
 	"time"
 
-	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // mostKept bounds the log that is kept for a standby that commits do not wait for, as a multiple of Config.Backlog.
@@ -51,12 +51,13 @@ func (p *logProgress) beginSnapshot(index uint64, bytes int) {
 	p.keep = max(p.keep, bytes)
 }
 
-// take appends the next entries to batch, about limit bytes at most, and counts them as sent. It returns their size, too.
-func (p *logProgress) take(log *backlog, batch []ledger.LogEntry, limit int) ([]ledger.LogEntry, int) {
-	before := len(batch)
-	batch, size := log.take(batch, p.next-1, limit)
-	p.next += uint64(len(batch) - before)
-	return batch, size
+// take returns the next groups, about limit bytes at most, and counts them as sent. It returns their size, too.
+func (p *logProgress) take(log *backlog, limit int) ([]*loggroup.Group, int) {
+	groups, size := log.take(p.next-1, limit)
+	if len(groups) > 0 {
+		p.next = groups[len(groups)-1].Last().Index + 1
+	}
+	return groups, size
 }
 
 // acknowledge records an acknowledged index of this master's log. It ignores an index before floor and returns false: the standby is still

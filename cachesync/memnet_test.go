@@ -25,6 +25,9 @@ import (
 // network carries the mirror between the nodes of a test, in order and without loss as TCP does, but late,
 // and not at all across a cut. It runs inside a synctest bubble.
 type network struct {
+	// withoutGroups is a node that gets single operations, like one of 0.5.0. groups counts those that were sent to the others.
+	withoutGroups string
+	groups        atomic.Int64
 	// noTails makes the standbys answer like those of 0.4.0. chunks counts the parts of snapshots that were sent.
 	noTails bool
 	chunks  atomic.Int64
@@ -118,7 +121,8 @@ func newNetwork(t *testing.T, seed uint64, change func(*cachesync.Config)) *netw
 	}
 	return &network{
 		t: t, config: config, log: func(string) *slog.Logger { return slog.New(slog.DiscardHandler) },
-		random: rand.New(rand.NewPCG(seed, 7)), nodes: make(map[string]*node), cuts: make(map[[2]string]bool), healed: make(chan struct{}),
+		withoutGroups: []string{"c", "", ""}[seed%3],
+		random:        rand.New(rand.NewPCG(seed, 7)), nodes: make(map[string]*node), cuts: make(map[[2]string]bool), healed: make(chan struct{}),
 		words: make(map[[2]string]heard), disks: make(map[string]*disk), late: make(map[[2]string]time.Duration),
 		stopped: make(map[string]bool), stalls: make(chan chan struct{}, 1),
 	}
@@ -376,6 +380,7 @@ func (p *node) Replicate(ctx context.Context, peer string, hello cachesync.Hello
 	p.net.breaks = append(p.net.breaks, cancel)
 	p.net.mu.Unlock()
 	answer := session.Answer()
+	answer.TakesGroups = peer != p.net.withoutGroups
 	if p.net.mutant == noPull || p.net.noTails {
 		answer.Tail, answer.TakesTail = nil, false
 	}
@@ -481,7 +486,7 @@ func (s *memStream) take(session *cachesync.Session, request any) (cluster.Posit
 		s.net.mu.Lock()
 		unknown := s.net.unknown
 		s.net.mu.Unlock()
-		if slices.ContainsFunc(message.Entries, func(e ledger.LogEntry) bool { return unknown != "" && e.Op.MessageID == unknown }) {
+		if slices.ContainsFunc(entriesOf(message), func(e ledger.LogEntry) bool { return unknown != "" && e.Op.MessageID == unknown }) {
 			return cluster.Position{}, errors.New("unknown kind of operation")
 		}
 		return session.Batch(message)
@@ -510,8 +515,10 @@ func (s *memStream) straggle(session *cachesync.Session, requests ...any) {
 // ahead is the position that the standby will have when it has a message, if it takes it.
 func (s *memStream) ahead(request any) cluster.Position {
 	position := s.position
-	if batch, ok := request.(*cachesync.Batch); ok && len(batch.Entries) > 0 {
-		position = batch.Entries[len(batch.Entries)-1].Position
+	if batch, ok := request.(*cachesync.Batch); ok {
+		for _, e := range entriesOf(batch) {
+			position = e.Position
+		}
 	}
 	return position
 }
@@ -520,7 +527,7 @@ func (s *memStream) ahead(request any) cluster.Position {
 func (s *memStream) mutate(request any) bool {
 	batch, ok := request.(*cachesync.Batch)
 	if ok && s.net.mutant == ackAhead {
-		return len(batch.Entries) > 0
+		return len(entriesOf(batch)) > 0
 	}
 	if !ok || batch.Record == nil {
 		return false
@@ -531,7 +538,7 @@ func (s *memStream) mutate(request any) bool {
 			batch.Record = nil
 		}
 	case commitEarly:
-		return len(batch.Entries) == 0
+		return len(entriesOf(batch)) == 0
 	}
 	return false
 }
@@ -555,29 +562,33 @@ func (s *memStream) SendChunk(c *ledger.Chunk) error {
 // socketBytes is what the send buffer of a new TCP connection holds, on Linux and Ethernet.
 const socketBytes = 46 << 10
 
-// throughGroup returns entries as a standby receives them, without their excerpts.
-func throughGroup(entries []ledger.LogEntry) []ledger.LogEntry {
-	if len(entries) == 0 {
-		return nil
+func entriesOf(b *cachesync.Batch) []ledger.LogEntry {
+	return loggroup.AppendEntries(slices.Clone(b.Entries), b.Groups)
+}
+
+// throughWire returns the log of a batch as a standby receives it.
+func throughWire(b *cachesync.Batch) (groups []*loggroup.Group, entries []ledger.LogEntry) {
+	for _, sent := range b.Groups {
+		group, err := loggroup.Expand(sent.Packed(), sent.First())
+		if err != nil {
+			panic(err)
+		}
+		groups = append(groups, group)
 	}
-	var packer loggroup.Packer
-	for i := range entries {
-		packer.Add(&entries[i].Op, entries[i].Excerpt)
+	for _, e := range b.Entries {
+		entries = append(entries, ledger.LogEntry{Position: e.Position, Op: e.Op})
 	}
-	received, err := new(loggroup.Expander).Expand(packer.Pack(), entries[0].Position)
-	if err != nil {
-		panic(err)
-	}
-	return received
+	return groups, entries
 }
 
 // SendBatch implements cachesync.Stream.
 func (s *memStream) SendBatch(b *cachesync.Batch) error {
 	batch := *b
-	batch.Entries = throughGroup(b.Entries)
+	batch.Groups, batch.Entries = throughWire(b)
+	s.net.groups.Add(int64(len(b.Groups)))
 	size := 0
-	for i := range b.Entries {
-		size += b.Entries[i].Size()
+	for _, e := range entriesOf(b) {
+		size += e.Size()
 	}
 	s.net.mu.Lock()
 	stuck := s.net.stopped[s.to] && size > socketBytes

@@ -155,12 +155,12 @@ func (s *Session) Batch(b *Batch) (cluster.Position, error) {
 		return cluster.Position{}, err
 	}
 	if len(b.Tail) > 0 {
-		if err := s.r.applyLocked(b.Tail, s.answer.Position.Term); err != nil {
+		if err := s.r.applyLocked(asGroups(b.Tail), s.answer.Position.Term); err != nil {
 			return cluster.Position{}, err
 		}
 		return s.storedLocked()
 	}
-	if err := s.r.applyLocked(b.Entries, s.hello.Term); err != nil {
+	if err := s.r.applyLocked(append(asGroups(b.Entries), b.Groups...), s.hello.Term); err != nil {
 		return cluster.Position{}, err
 	}
 	s.r.tail.log.dropTo(b.Committed.Index)

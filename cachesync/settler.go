@@ -1,19 +1,27 @@
 package cachesync
 
 import (
+	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 )
 
-// settlement is the result of a change, with the callback that receives it.
+// settlement has the outcomes of a commit's changes, and the callback that receives them.
 type settlement struct {
-	settle Settle
-	result cluster.CommitResult
-	err    error
+	settle   func([]logentry.Outcome)
+	outcomes []logentry.Outcome
 }
 
-func (a settlement) give() { a.settle(a.result, a.err) }
+func (a settlement) give() { a.settle(a.outcomes) }
+
+// notLeading replaces all outcomes, because the term has ended.
+func (a settlement) notLeading(term cluster.Term) settlement {
+	refusal := logentry.Outcome{Result: cluster.NotLeading, Err: fmt.Errorf("%w: %v", ErrNotLeading, term)}
+	return settlement{settle: a.settle, outcomes: slices.Repeat([]logentry.Outcome{refusal}, len(a.outcomes))}
+}
 
 // settler runs the callbacks of changes in order, one at a time, and never with Replicator.mu held. It has a dedicated goroutine. A
 // goroutine that has just added settlements may instead run the callbacks itself by calling help, which saves a goroutine switch.

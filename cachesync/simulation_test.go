@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 )
 
 var (
@@ -84,10 +85,11 @@ func resultWithOriginal(original []byte) []byte {
 	return append(binary.AppendUvarint([]byte{tagOfOriginal}, uint64(len(original))), original...)
 }
 
-// write begins a few random changes on the master.
+// write begins a few random changes on the master, in groups of random sizes.
 func (w *world) write() {
 	p := w.master
-	for range w.random.IntN(20) {
+	var group []cluster.Op
+	for left := w.random.IntN(20); left > 0; left-- {
 		w.mu.Lock()
 		op := cluster.Op{Kind: cluster.OpReceived, MessageID: fmt.Sprint("m", w.next), WorkflowID: "w", Payload: make([]byte, w.random.IntN(300))}
 		if w.next > 0 && w.random.IntN(2) == 0 {
@@ -107,17 +109,27 @@ func (w *world) write() {
 		w.open[op.MessageID]++
 		number := w.number
 		w.mu.Unlock()
-		p.Commit(term(number, p.id), op, false, func(r cluster.CommitResult, err error) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
+		group = append(group, op)
+		if left == 1 || w.random.IntN(3) == 0 {
+			w.commit(p, number, group)
+			group = nil
+		}
+	}
+}
+
+func (w *world) commit(p *node, number uint64, group []cluster.Op) {
+	p.CommitGroup(term(number, p.id), changesOf(group), func(outcomes []logentry.Outcome) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for i, op := range group {
 			if w.open[op.MessageID]--; w.open[op.MessageID] < 0 {
 				w.t.Errorf("%v of %s was settled twice", op.Kind, op.MessageID)
 			}
-			if op.Kind == cluster.OpReceived && r == cluster.Committed && number == w.number && !w.ending[op.MessageID] {
+			if op.Kind == cluster.OpReceived && outcomes[i].Result == cluster.Committed && number == w.number && !w.ending[op.MessageID] {
 				w.committed[op.MessageID] = true
 			}
-		})
-	}
+		}
+	})
 }
 
 // nextTerm counts; commits of an older term are not remembered any more.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // Store persists the table. Each write is atomic, and durable when the call returns. Fault is safe for concurrent use; calls of the other
@@ -24,6 +25,13 @@ type Store interface {
 	Fault() error
 	// Path returns the location of the store, for logs and errors.
 	Path() string
+}
+
+// LogStore is a Store that can keep the groups of the log in place of their changes.
+type LogStore interface {
+	Store
+	// AppendGroups is Append for the changes that these groups have made.
+	AppendGroups(groups []*loggroup.Group, changes []ledger.Change) error
 }
 
 // ErrHung means that a disk operation has not returned, and may never return.

@@ -3,9 +3,11 @@ package cachesync
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // tailBytes bounds a tail.
@@ -20,12 +22,13 @@ type tail struct {
 
 func (t *tail) end() cluster.Position { return cluster.Position{Term: t.term, Index: t.log.last()} }
 
-func (t *tail) push(e *ledger.LogEntry) {
-	if e.Position.Term != t.term || e.Position.Index != t.log.last()+1 {
-		*t = tail{term: e.Position.Term, log: backlog{before: e.Position.Index - 1}}
+func (t *tail) push(group *loggroup.Group) {
+	if first := group.First(); first.Term != t.term || first.Index != t.log.last()+1 {
+		*t = tail{term: first.Term, log: backlog{before: first.Index - 1}}
 	}
-	for t.log.push(*e); t.log.after(0) > tailBytes; {
-		t.log.dropTo(t.log.before + 1)
+	t.log.push(group)
+	for t.log.after(0) > tailBytes {
+		t.log.drop(1)
 	}
 }
 
@@ -34,30 +37,56 @@ func (t *tail) between(from, to cluster.Position) []ledger.LogEntry {
 	if from.Term != t.term || from.Index < t.log.before || to != t.end() {
 		return nil
 	}
-	entries, _ := t.log.take(nil, from.Index, math.MaxInt)
-	return entries
+	groups, _ := t.log.take(from.Index, math.MaxInt)
+	return loggroup.AppendEntries(nil, groups)
 }
 
-// applyLocked applies entries that another node has written in a term.
-func (r *Replicator) applyLocked(entries []ledger.LogEntry, term cluster.Term) error {
-	for i := range entries {
-		e := &entries[i]
-		if e.Position.Term != term {
-			return fmt.Errorf("a log entry of term %v in the stream of term %v", e.Position.Term, term)
+// asGroups returns a copy of entries as one group, or none.
+func asGroups(entries []ledger.LogEntry) []*loggroup.Group {
+	if len(entries) == 0 {
+		return nil
+	}
+	return []*loggroup.Group{loggroup.Of(slices.Clone(entries)...)}
+}
+
+// applyLocked applies groups that another node has written in a term. If an operation fails, those before it are still stored.
+func (r *Replicator) applyLocked(groups []*loggroup.Group, term cluster.Term) error {
+	for _, group := range groups {
+		entries := group.Entries()
+		for i := range entries {
+			if err := r.applyEntryLocked(&entries[i], term); err != nil {
+				r.appliedLocked(asGroups(entries[:i])...)
+				return err
+			}
 		}
-		if err := r.table.Apply(e); err != nil {
-			return err
-		}
-		r.tail.push(e)
-		r.journal.changedLocked(r.table, e)
-		r.movedLocked()
+		r.appliedLocked(group)
 	}
 	return nil
+}
+
+func (r *Replicator) applyEntryLocked(e *ledger.LogEntry, term cluster.Term) error {
+	if e.Position.Term != term {
+		return fmt.Errorf("a log entry of term %v in the stream of term %v", e.Position.Term, term)
+	}
+	if err := r.table.Apply(e); err != nil {
+		return err
+	}
+	r.journal.changedLocked(r.table, &e.Op)
+	return nil
+}
+
+// appliedLocked passes groups that the table has applied to tail and journal.
+func (r *Replicator) appliedLocked(groups ...*loggroup.Group) {
+	for _, group := range groups {
+		r.tail.push(group)
+		r.journal.loggedLocked(group)
+		r.movedLocked()
+	}
 }
 
 // catchUp applies the tail of a peer that is ahead, and reports whether this node has reached its position.
 func (r *Replicator) catchUp(g *masterState, ahead Answer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.masterState == g && r.applyLocked(ahead.Tail, r.table.Position().Term) == nil && r.table.Position() == ahead.Position
+	return r.masterState == g && r.applyLocked(asGroups(ahead.Tail), r.table.Position().Term) == nil && r.table.Position() == ahead.Position
 }

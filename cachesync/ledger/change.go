@@ -1,16 +1,10 @@
 package ledger
 
-import (
-	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/internal/cluster/logentry"
-)
+import "github.com/understudy-ha/understudy/internal/cluster"
 
 // Change is the effect of one log entry on its message. It is all that a store needs to stay equal to the table.
 type Change struct {
 	Position cluster.Position
-	// Op and Excerpt are those of the log entry, which must not be modified. Only a store that keeps a log needs them.
-	Op      *cluster.Op
-	Excerpt logentry.Excerpt
 	// MessageID is empty if the entry concerns no message.
 	MessageID string
 	// Entry is the message's new state, or nil if it is no longer in flight. It must not be modified.
@@ -49,20 +43,19 @@ func (c *Change) Size() int {
 
 // Changed returns the effect of op, which must be the operation applied last.
 func (t *Table) Changed(op *cluster.Op) Change {
-	c := Change{Position: t.position, Op: op, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len(), Freed: t.freed}
+	c := Change{Position: t.position, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len(), Freed: t.freed}
 	switch op.Kind {
 	case cluster.OpTermBegun:
 		seals := t.seals
 		c.MessageID, c.Seals = "", &seals
 	case cluster.OpDone:
-		c.Finished, c.Receipt = true, t.Receipt(op.MessageID)
-		_, c.Elsewhere = t.Finished(op.MessageID)
+		c.Finished, c.Receipt, c.Elsewhere = true, t.Receipt(op.MessageID), t.finished.elsewhere[op.MessageID]
 	case cluster.OpElsewhere:
-		c.Entry = t.entries.get(op.MessageID)
+		c.Entry = t.changed
 		c.Finished, c.Elsewhere, c.Receipt = c.Entry == nil, c.Entry == nil, op.Receipt
 	case cluster.OpReleased:
 	default:
-		c.Entry = t.entries.get(op.MessageID)
+		c.Entry = t.changed
 		c.Payload = op.Payload != nil || op.Kind == cluster.OpReceived
 	}
 	if c.Finished {

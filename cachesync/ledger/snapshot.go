@@ -151,7 +151,7 @@ func (r *Restorer) add(c *Chunk) (*Table, error) {
 			e.Payload = []byte{}
 		}
 		r.top = max(r.top, e.Position.Index)
-		t.put(&e)
+		t.put(nil, &e)
 	}
 	for _, f := range c.Finished {
 		if f.MessageID == "" {

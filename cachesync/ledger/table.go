@@ -53,20 +53,22 @@ const (
 
 // Table is the messages in flight and the window of finished ids, at one position of the log.
 type Table struct {
-	position cluster.Position
-	entries  entrySet
-	notes    int // number of entries that are notes; see Notes
-	bytes    int
-	freed    int // Change.Freed of the last operation
-	finished window
-	aliases  *aliases // shared with finished
-	seals    Seals
+	position   cluster.Position
+	entries    entrySet
+	notes      int // number of entries that are notes; see Notes
+	bytes      int
+	changed    *cluster.Entry // Change.Entry of the last operation
+	freed      int            // Change.Freed of the last operation
+	receptions receptions
+	finished   window
+	aliases    *aliases // shared with finished
+	seals      Seals
 }
 
 // New returns the empty table at position zero.
 func New(limits Limits) *Table {
 	finished := newWindow(limits)
-	return &Table{entries: newEntrySet(), finished: finished, aliases: finished.aliases}
+	return &Table{entries: newEntrySet(), receptions: receptions{}, finished: finished, aliases: finished.aliases}
 }
 
 // Position returns the position of the last applied log entry.
@@ -110,39 +112,53 @@ func (t *Table) Entry(messageID string) (cluster.Entry, bool) {
 	return *e, true
 }
 
-// Payload returns the payload of a message in flight, or nil.
-func (t *Table) Payload(messageID string) []byte {
-	if e := t.entries.get(messageID); e != nil {
-		return e.Payload
-	}
-	return nil
-}
-
 // Entries returns the messages in flight in the order in which they were received.
 func (t *Table) Entries() []cluster.Entry { return t.Snapshot().Entries() }
 
 // Decide returns what the writer must do with an operation, without changing the table. The error is an *InvalidError if the verdict is
 // Invalid, and nil otherwise.
 func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
+	return t.decide(op, t.entries.get(op.MessageID))
+}
+
+// Write is Decide and, if the verdict is Accept, Apply at the next position of the current term. It sets the position and the reception of
+// an accepted entry, and returns the payload that its message had before.
+func (t *Table) Write(e *LogEntry) (verdict Verdict, previous []byte, err error) {
+	old := t.entries.get(e.Op.MessageID)
+	verdict, err = t.decide(&e.Op, old)
+	if verdict != Accept {
+		return verdict, nil, err
+	}
+	if old != nil {
+		previous = old.Payload
+	}
+	e.Position, e.Reception = cluster.Position{Term: t.position.Term, Index: t.position.Index + 1}, t.receptionOf(old)
+	t.advance(e, old)
+	return Accept, previous, nil
+}
+
+// decide is Decide for an operation on the message e, which is nil if it is not in flight.
+func (t *Table) decide(op *cluster.Op, e *cluster.Entry) (Verdict, error) {
 	if op.Kind == cluster.OpTermBegun {
 		return Invalid, invalid(op, "only the beginning of a term writes this")
 	}
-	if err := t.check(op); err != nil {
+	if err := check(op, e); err != nil {
 		return Invalid, err
 	}
-	if op.Kind == cluster.OpReceived || op.Kind == cluster.OpElsewhere {
-		if e := t.entries.get(op.MessageID); e != nil && disownsAmendment(op, e) {
-			return DoneBefore, nil
-		} else if e != nil && (op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere || replacesReceipt(op, e)) {
-			return Accept, nil
-		} else if e != nil {
-			return InFlight, nil
-		}
+	switch {
+	case op.Kind != cluster.OpReceived && op.Kind != cluster.OpElsewhere:
+		return Accept, nil
+	case e == nil:
 		if t.finished.contains(op.MessageID, op.Time.UnixMilli()) || t.aliases.refuses(op, t.finished.limits) {
 			return DoneBefore, nil
 		}
+		return Accept, nil
+	case disownsAmendment(op, e):
+		return DoneBefore, nil
+	case op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere, replacesReceipt(op, e):
+		return Accept, nil
 	}
-	return Accept, nil
+	return InFlight, nil
 }
 
 // replacesReceipt reports whether an operation gives a message in flight a new receipt. Replicas of versions without receipts accept such
@@ -164,26 +180,30 @@ func (t *Table) Apply(e *LogEntry) error {
 	case order > 0 && e.Op.Kind != cluster.OpTermBegun:
 		return invalid(&e.Op, "term %v has not begun", e.Position.Term)
 	}
-	if e.Excerpt.Omitted {
-		if err := t.insertExcerpt(e); err != nil {
-			return err
-		}
-	}
-	if err := t.check(&e.Op); err != nil {
+	old, err := t.resolve(e)
+	if err != nil {
 		return err
 	}
+	if err := check(&e.Op, old); err != nil {
+		return err
+	}
+	t.advance(e, old)
+	return nil
+}
+
+// advance applies a checked entry to its message, which is nil if it is not in flight.
+func (t *Table) advance(e *LogEntry, old *cluster.Entry) {
 	t.finished.prune(e.Op.Time.UnixMilli())
 	if e.Op.Kind == cluster.OpTermBegun {
 		t.seals = t.seals.with(t.position)
 	}
 	t.position = e.Position
-	t.change(&e.Op)
-	return nil
+	t.change(&e.Op, old)
 }
 
 // check enforces the rules common to the writer and the replicas. A replica may retain more finished ids than the writer, so receiving an
 // id that is in the dedupe window is not an error here.
-func (t *Table) check(op *cluster.Op) error {
+func check(op *cluster.Op, old *cluster.Entry) error {
 	if op.Kind < cluster.OpReceived || op.Kind > cluster.OpElsewhere {
 		return invalid(op, "unknown kind of operation")
 	}
@@ -207,18 +227,15 @@ func (t *Table) check(op *cluster.Op) error {
 	if op.Kind == cluster.OpStepped && op.Step == "" {
 		return invalid(op, "the step id is empty")
 	}
-	if op.Kind != cluster.OpReceived && op.Kind != cluster.OpElsewhere {
-		if t.entries.get(op.MessageID) == nil {
-			return invalid(op, "no such message is in flight")
-		}
+	if op.Kind != cluster.OpReceived && op.Kind != cluster.OpElsewhere && old == nil {
+		return invalid(op, "no such message is in flight")
 	}
 	return nil
 }
 
 // change applies a checked operation; t.position is its position already.
-func (t *Table) change(op *cluster.Op) {
-	old := t.entries.get(op.MessageID)
-	t.freed = 0
+func (t *Table) change(op *cluster.Op, old *cluster.Entry) {
+	t.changed, t.freed = old, 0
 	switch op.Kind {
 	case cluster.OpTermBegun:
 	case cluster.OpReceived:
@@ -226,7 +243,7 @@ func (t *Table) change(op *cluster.Op) {
 			if replacesReceipt(op, old) {
 				e := *old
 				e.Receipt = op.Receipt
-				t.put(&e)
+				t.put(old, &e)
 			}
 			return // it keeps its progress
 		}
@@ -234,7 +251,7 @@ func (t *Table) change(op *cluster.Op) {
 		if payload == nil {
 			payload = []byte{}
 		}
-		t.put(&cluster.Entry{
+		t.put(nil, &cluster.Entry{
 			MessageID: op.MessageID, WorkflowID: op.WorkflowID, State: cluster.EntryReceived, Payload: payload,
 			Received: op.Time, Changed: op.Time, Position: t.position, Arrival: t.position, Receipt: op.Receipt,
 		})
@@ -253,7 +270,7 @@ func (t *Table) change(op *cluster.Op) {
 		}
 		e := *old
 		e.Changed, e.Position, e.FinishedElsewhere, e.Receipt = op.Time, t.position, true, op.Receipt
-		t.put(&e)
+		t.put(old, &e)
 	case cluster.OpReleased:
 		t.remove(old)
 	case cluster.OpStepped, cluster.OpProducing, cluster.OpHeld, cluster.OpResumed:
@@ -273,27 +290,31 @@ func (t *Table) change(op *cluster.Op) {
 		if op.Payload != nil {
 			e.Payload, t.freed = op.Payload, len(old.Payload)
 		}
-		t.put(&e)
+		t.put(old, &e)
 	}
 }
 
-func (t *Table) put(e *cluster.Entry) {
-	if old := t.entries.get(e.MessageID); old != nil {
+// put replaces old, which is nil for a new message.
+func (t *Table) put(old, e *cluster.Entry) {
+	if old != nil {
 		t.bytes -= old.Size()
 		t.aliases.removeEntry(old)
 	} else if e.WorkflowID == "" {
 		t.notes++
 	}
 	t.entries.put(e)
+	t.receptions.replace(old, e)
+	t.changed = e
 	t.aliases.addEntry(e)
 	t.bytes += e.Size()
 }
 
 func (t *Table) remove(e *cluster.Entry) {
 	t.entries.remove(e.MessageID)
+	t.receptions.replace(e, nil)
 	t.aliases.removeEntry(e)
 	t.bytes -= e.Size()
-	t.freed = len(e.Payload)
+	t.changed, t.freed = nil, len(e.Payload)
 	if e.WorkflowID == "" {
 		t.notes--
 	}

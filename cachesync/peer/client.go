@@ -77,10 +77,9 @@ func (h *Hub) greet(s *stream, hello cachesync.Hello) (cachesync.Answer, error) 
 	if reply == nil {
 		return cachesync.Answer{}, fmt.Errorf("replicate to %s: it answers the hello with something else", s.peer)
 	}
-	s.encoder.takesGroups = reply.GetTakesGroups()
 	return cachesync.Answer{
 		Position: clusterproto.ToPosition(reply.GetPosition()), Record: translate.ToRecord(reply.GetInSyncSet()),
-		Tail: tailFromProto(reply.GetTail()), TakesTail: reply.GetTakesTail(),
+		Tail: tailFromProto(reply.GetTail()), TakesTail: reply.GetTakesTail(), TakesGroups: reply.GetTakesGroups(),
 	}, nil
 }
 

@@ -16,9 +16,6 @@ type batchEncoder struct {
 	request mirrorv1.ReplicateRequest
 	body    mirrorv1.ReplicateRequest_Batch
 	batch   mirrorv1.Batch
-	packer  loggroup.Packer
-	// takesGroups is set unless the standby is of a version up to 0.5.0.
-	takesGroups bool
 }
 
 func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
@@ -26,6 +23,12 @@ func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
 	if len(b.Entries) > 0 {
 		e.batch.FirstIndex = b.Entries[0].Position.Index
 		e.setEntries(b.Entries)
+	}
+	if len(b.Groups) > 0 {
+		e.batch.FirstIndex = b.Groups[0].First().Index
+	}
+	for _, group := range b.Groups {
+		e.batch.Groups = append(e.batch.Groups, group.Packed())
 	}
 	e.batch.Tail, e.batch.Committed = tailToProto(b.Tail), nil
 	if b.Member {
@@ -41,13 +44,6 @@ func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
 }
 
 func (e *batchEncoder) setEntries(entries []ledger.LogEntry) {
-	if e.takesGroups {
-		for i := range entries {
-			e.packer.Add(&entries[i].Op, entries[i].Excerpt)
-		}
-		e.batch.Group = e.packer.Pack()
-		return
-	}
 	e.batch.Entries = make([]*mirrorv1.LogEntry, len(entries))
 	for i := range entries {
 		e.batch.Entries[i] = &mirrorv1.LogEntry{Op: &mirrorv1.Op{}}
@@ -56,20 +52,24 @@ func (e *batchEncoder) setEntries(entries []ledger.LogEntry) {
 }
 
 // release drops the last batch's entries. It must follow each encode.
-func (e *batchEncoder) release() { e.batch.Entries, e.batch.Group = nil, nil }
+func (e *batchEncoder) release() { e.batch.Entries, e.batch.Groups = nil, nil }
 
-func batchFromProto(from *mirrorv1.Batch, term cluster.Term, expander *loggroup.Expander) (*cachesync.Batch, error) {
+func batchFromProto(from *mirrorv1.Batch, term cluster.Term) (*cachesync.Batch, error) {
 	b := &cachesync.Batch{Member: from.Committed != nil, Committed: clusterproto.ToPosition(from.Committed)}
 	if from.InSyncSet != nil {
 		record := translate.ToRecord(from.InSyncSet)
 		b.Record = &record
 	}
 	b.Entries, b.Tail = translate.ToEntries(from, term), tailFromProto(from.Tail)
-	var err error
-	if from.Group != nil {
-		b.Entries, err = expander.Expand(from.Group, cluster.Position{Term: term, Index: from.FirstIndex})
+	next := cluster.Position{Term: term, Index: from.FirstIndex}
+	for _, packed := range from.Groups {
+		group, err := loggroup.Expand(packed, next)
+		if err != nil {
+			return nil, err
+		}
+		b.Groups, next.Index = append(b.Groups, group), group.Last().Index+1
 	}
-	return b, err
+	return b, nil
 }
 
 func tailToProto(entries []ledger.LogEntry) (tail []*mirrorv1.LogEntry) {

@@ -81,17 +81,18 @@ func TestBatchesSurviveTheWire(t *testing.T) {
 		Member: true, Committed: at(2),
 		Record: &cachesync.Record{InSyncSet: cluster.InSyncSet{Term: term, Version: 3, Members: []string{"a", "b"}}, AloneAfter: time.Second},
 	}
-	for _, takesGroups := range []bool{true, false} {
-		encoder, expander := batchEncoder{takesGroups: takesGroups}, &loggroup.Expander{} // one for all, as in a stream
-		for _, want := range []cachesync.Batch{large, {}, {Member: true}, {Entries: large.Entries[1:2]}, large} {
-			sent := travel(t, encoder.encode(&want), &mirrorv1.ReplicateRequest{}).GetBatch()
-			encoder.release()
-			if got, err := batchFromProto(sent, term, expander); err != nil || !reflect.DeepEqual(*got, want) {
-				t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
-			}
-			if grouped := sent.GetGroup() != nil; len(want.Entries) > 0 && grouped != takesGroups {
-				t.Errorf("the standby takes groups: %t; it gets one: %t", takesGroups, grouped)
-			}
+	var encoder batchEncoder // one for all, as in a stream
+	send := func(b *cachesync.Batch) (*cachesync.Batch, error) {
+		defer encoder.release()
+		return batchFromProto(travel(t, encoder.encode(b), &mirrorv1.ReplicateRequest{}).GetBatch(), term)
+	}
+	got, err := send(&cachesync.Batch{Groups: []*loggroup.Group{loggroup.Of(large.Entries[:2]...), loggroup.Of(large.Entries[2])}})
+	if err != nil || len(got.Groups) != 2 || !reflect.DeepEqual(loggroup.AppendEntries(got.Entries, got.Groups), large.Entries) {
+		t.Errorf("two groups arrive as %+v, %v", got, err)
+	}
+	for _, want := range []cachesync.Batch{large, {}, {Member: true}, {Entries: large.Entries[1:2]}, large} {
+		if got, err := send(&want); err != nil || !reflect.DeepEqual(*got, want) {
+			t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
 		}
 	}
 }
@@ -201,10 +202,10 @@ func FuzzAnnouncement(f *testing.F) {
 
 // FuzzReplicateRequest does with any bytes what the server does with a stream's messages.
 func FuzzReplicateRequest(f *testing.F) {
-	encoder := batchEncoder{takesGroups: true}
+	var encoder batchEncoder
 	at := cluster.Position{Term: cluster.Term{Number: 1, Node: "a"}, Index: 1}
 	for _, request := range []*mirrorv1.ReplicateRequest{
-		encoder.encode(&cachesync.Batch{Entries: []ledger.LogEntry{{Position: at, Op: cluster.Op{Kind: cluster.OpTermBegun}}}}),
+		encoder.encode(&cachesync.Batch{Groups: []*loggroup.Group{loggroup.Of(ledger.LogEntry{Position: at, Op: cluster.Op{Kind: cluster.OpTermBegun}})}}),
 		{Body: &mirrorv1.ReplicateRequest_Snapshot{Snapshot: translate.FromChunk(&ledger.Chunk{
 			First: true, Last: true, Position: at,
 			Entries: []cluster.Entry{{MessageID: "m", State: cluster.EntryHeld, Position: at}}, Finished: []ledger.Finished{{MessageID: "d"}},
@@ -224,13 +225,13 @@ func FuzzReplicateRequest(f *testing.F) {
 		}
 		switch body := request.GetBody().(type) {
 		case *mirrorv1.ReplicateRequest_Batch:
-			batch, err := batchFromProto(body.Batch, at.Term, &loggroup.Expander{})
+			batch, err := batchFromProto(body.Batch, at.Term)
 			if err != nil {
 				return
 			}
 			table := ledger.New(limits)
-			for i := range batch.Entries {
-				if table.Apply(&batch.Entries[i]) != nil {
+			for _, e := range loggroup.AppendEntries(batch.Entries, batch.Groups) {
+				if table.Apply(&e) != nil {
 					return
 				}
 			}

@@ -263,7 +263,7 @@ func TestTailsCrossTheWire(t *testing.T) {
 	send("ahead", 1, cachesync.Batch{Entries: log}, 2)
 	send("behind", 1, cachesync.Batch{Entries: log[:1]}, 1)
 	answer := send("ahead", 2, cachesync.Batch{}, 2)
-	if !answer.TakesTail || len(answer.Tail) != 1 || len(answer.Tail[0].Op.Payload) != 100<<10 {
+	if !answer.TakesTail || !answer.TakesGroups || len(answer.Tail) != 1 || len(answer.Tail[0].Op.Payload) != 100<<10 {
 		t.Fatalf("the tail has %d entries", len(answer.Tail))
 	}
 	send("behind", 2, cachesync.Batch{Tail: answer.Tail}, 2)

@@ -17,7 +17,6 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
-	"github.com/understudy-ha/understudy/internal/loggroup"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -71,13 +70,12 @@ func (s *service) replicate(call *lineServe) error {
 		return err
 	}
 	term := clusterproto.ToTerm(hello.GetTerm())
-	var expander loggroup.Expander
 	for {
 		request, err := call.Recv()
 		if err != nil {
 			return err
 		}
-		position, err := apply(session, request, term, &expander)
+		position, err := apply(session, request, term)
 		if err != nil {
 			return s.refuse(call, err)
 		}
@@ -102,12 +100,12 @@ func (s *service) accept(hello *mirrorv1.Hello) (*cachesync.Session, error) {
 }
 
 // apply hands one message to the session and returns the position to acknowledge.
-func apply(session *cachesync.Session, request *mirrorv1.ReplicateRequest, term cluster.Term, expander *loggroup.Expander) (cluster.Position, error) {
+func apply(session *cachesync.Session, request *mirrorv1.ReplicateRequest, term cluster.Term) (cluster.Position, error) {
 	switch body := request.GetBody().(type) {
 	case *mirrorv1.ReplicateRequest_Snapshot:
 		return session.Chunk(translate.ToChunk(body.Snapshot))
 	case *mirrorv1.ReplicateRequest_Batch:
-		batch, err := batchFromProto(body.Batch, term, expander)
+		batch, err := batchFromProto(body.Batch, term)
 		if err != nil {
 			return cluster.Position{}, err
 		}

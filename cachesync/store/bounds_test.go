@@ -70,18 +70,17 @@ func (s *countedStore) setGrouping(t *testing.T, on bool) {
 // write applies the operations to each of count messages, in one write.
 func (s *countedStore) write(t *testing.T, count int, ops ...cluster.Op) {
 	t.Helper()
-	var changes []ledger.Change
+	changes := &commit{}
 	for i := range count {
 		for _, op := range ops {
 			at := cluster.Position{Term: cluster.Term{Number: 1, Node: "a"}, Index: s.table.Position().Index + 1}
 			op.MessageID, op.WorkflowID, op.Time = fmt.Sprint(i), "w", time.UnixMilli(int64(at.Index)).UTC()
-			if err := s.table.Apply(&ledger.LogEntry{Position: at, Op: op}); err != nil {
+			if err := changes.add(s.table, at, op); err != nil {
 				t.Fatal(err)
 			}
-			changes = append(changes, s.table.Changed(&op))
 		}
 	}
-	if err := s.Append(changes); err != nil {
+	if err := changes.appendTo(s.Store); err != nil {
 		t.Fatal(err)
 	}
 }

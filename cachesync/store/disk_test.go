@@ -89,10 +89,11 @@ func appendLarge(s *store.Store, table *ledger.Table, id string) error {
 		op, position.Term = cluster.Op{Kind: cluster.OpTermBegun}, cluster.Term{Number: 1, Node: "a"}
 	}
 	position.Index++
-	if err := table.Apply(&ledger.LogEntry{Position: position, Op: op}); err != nil {
+	changes := &commit{}
+	if err := changes.add(table, position, op); err != nil {
 		return err
 	}
-	return s.Append([]ledger.Change{table.Changed(&op)})
+	return changes.appendTo(s)
 }
 
 // Whatever is written when there is no room, or the quota is used up: all goes on when there is some, also if that is gone again by

@@ -15,14 +15,13 @@ import (
 func TestFastWorkflowsLeaveTheIDsOfASlowOne(t *testing.T) {
 	fs, count := vfs.NewMem(), limits().DedupeCount
 	s, table := open(t, fs), ledger.New(limits())
-	var changes []ledger.Change
+	changes := &commit{}
 	apply := func(op cluster.Op) {
 		at := cluster.Position{Term: cluster.Term{Number: 1, Node: "a"}, Index: table.Position().Index + 1}
 		op.Time = time.UnixMilli(int64(at.Index))
-		if err := table.Apply(&ledger.LogEntry{Position: at, Op: op}); err != nil {
+		if err := changes.add(table, at, op); err != nil {
 			t.Fatal(err)
 		}
-		changes = append(changes, table.Changed(&op))
 	}
 	apply(cluster.Op{Kind: cluster.OpTermBegun})
 	const messages, slowEvery = 5000, 1000
@@ -40,7 +39,7 @@ func TestFastWorkflowsLeaveTheIDsOfASlowOne(t *testing.T) {
 	if reach := table.FinishedReach(); len(reach) != 3 || reach["slow"] != 0 {
 		t.Errorf("ids are reported as lost early: %v, want the fast workflows", reach)
 	}
-	if err := s.Append(changes); err != nil {
+	if err := changes.appendTo(s); err != nil {
 		t.Fatal(err)
 	}
 	closeStore(t, s)

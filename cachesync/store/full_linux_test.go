@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/store"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/testmount"
@@ -39,7 +38,7 @@ func TestFullFileSystem(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWriter(4)
-	if err := s.Append(w.group(t, 100)); err != nil {
+	if err := w.group(t, 100).appendTo(s); err != nil {
 		t.Fatal(err)
 	}
 	ballast := filepath.Join(dir, "ballast")
@@ -49,12 +48,12 @@ func TestFullFileSystem(t *testing.T) {
 	op := cluster.Op{Kind: cluster.OpReceived, MessageID: "large", Payload: payload}
 	position := w.table.Position()
 	position.Index++
-	if err := w.table.Apply(&ledger.LogEntry{Position: position, Op: op}); err != nil {
+	changes := &commit{}
+	if err := changes.add(w.table, position, op); err != nil {
 		t.Fatal(err)
 	}
 	appended := make(chan error, 1)
-	change := w.table.Changed(&op)
-	go func() { appended <- s.Append([]ledger.Change{change}) }()
+	go func() { appended <- changes.appendTo(s) }()
 	for s.Fault() == nil {
 		select {
 		case err := <-appended:

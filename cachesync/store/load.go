@@ -67,16 +67,19 @@ func (s *Store) load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error)
 
 // loadUnchanged passes on the stored messages that the log does not change, and returns the others.
 func (s *Store) loadUnchanged(log []ledger.LogEntry, pass func(*ledger.Chunk) error) (changed []cluster.Entry, err error) {
-	inLog := map[string]bool{}
+	ids, arrivals := map[string]bool{}, map[cluster.Position]bool{}
 	for i := range log {
-		if log[i].Op.Kind != cluster.OpTermBegun {
-			inLog[log[i].Op.MessageID] = true
+		switch e := &log[i]; {
+		case e.Reception != 0:
+			arrivals[cluster.Position{Term: e.Position.Term, Index: e.Reception}] = true
+		case e.Op.Kind != cluster.OpTermBegun:
+			ids[e.Op.MessageID] = true
 		}
 	}
 	err = s.loadEntries(func(c *ledger.Chunk) error {
 		unchanged := c.Entries[:0]
 		for _, e := range c.Entries {
-			if inLog[e.MessageID] {
+			if ids[e.MessageID] || arrivals[e.Arrival] {
 				changed = append(changed, e)
 			} else {
 				unchanged = append(unchanged, e)

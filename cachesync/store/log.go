@@ -50,17 +50,13 @@ func (s *Store) SetGrouping(on bool) error {
 	return s.disk.removeMarker()
 }
 
-// appendLog writes changes as one record for each of their terms.
-func (s *Store) appendLog(changes []ledger.Change) error {
+// appendLog writes one record for each group.
+func (s *Store) appendLog(groups []*loggroup.Group) error {
 	batch := s.db.NewBatch()
 	defer batch.Close()
-	for len(changes) > 0 {
-		first := changes[0].Position
-		for len(changes) > 0 && changes[0].Position.Term == first.Term {
-			s.packer.Add(changes[0].Op, changes[0].Excerpt)
-			changes = changes[1:]
-		}
-		value, err := (&mirrorv1.StoredGroup{First: first.Proto(), Group: s.packer.Pack()}).MarshalVT()
+	for _, group := range groups {
+		first := group.First()
+		value, err := (&mirrorv1.StoredGroup{First: first.Proto(), Group: group.Packed()}).MarshalVT()
 		if err != nil {
 			return err
 		}
@@ -105,17 +101,16 @@ func (s *Store) readLog() (log []ledger.LogEntry, err error) {
 		return nil, err
 	}
 	defer records.Close()
-	var expander loggroup.Expander
 	for records.First(); records.Valid(); records.Next() {
 		stored := &mirrorv1.StoredGroup{}
 		if err := stored.UnmarshalVT(records.Value()); err != nil {
 			return nil, fmt.Errorf("its log: %w", err)
 		}
-		entries, err := expander.Expand(stored.GetGroup(), clusterproto.ToPosition(stored.GetFirst()))
+		group, err := loggroup.Expand(stored.GetGroup(), clusterproto.ToPosition(stored.GetFirst()))
 		if err != nil {
 			return nil, err
 		}
-		log = append(log, entries...)
+		log = append(log, group.Entries()...)
 	}
 	return log, records.Error()
 }

@@ -72,13 +72,13 @@ func TestAGroupIsOneRecordOfTheLog(t *testing.T) {
 	}
 	w := newWriter(8)
 	checkpoint, changes := w.group(t, 1), w.group(t, 8)
-	if err := errors.Join(s.SetGrouping(true), s.Append(checkpoint), s.Append(changes)); err != nil {
+	if err := errors.Join(s.SetGrouping(true), checkpoint.appendTo(s), changes.appendTo(s)); err != nil {
 		t.Error(err)
 	}
 	closeStore(t, s)
-	terms := int(changes[len(changes)-1].Position.Term.Number-changes[0].Position.Term.Number) + 1
+	terms := len(changes.terms)
 	if log, _ := groupedRecords(t, fs); log != terms {
-		t.Errorf("%d changes in %d terms are %d records", len(changes), terms, log)
+		t.Errorf("%d changes in %d terms are %d records", len(changes.changes), terms, log)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestGroupingFollowsTheFormatVersion(t *testing.T) {
 				t.Error(err)
 			}
 			for _, size := range []int{3000, 2, 3} { // the first write is a checkpoint
-				if err := s.Append(w.group(t, size)); err != nil {
+				if err := w.group(t, size).appendTo(s); err != nil {
 					t.Error(err)
 				}
 			}

@@ -63,7 +63,7 @@ func (h *history) work(t *testing.T, s *store.Store, seed uint64, groups int) {
 		} else {
 			changes := w.group(t, 1+w.random.IntN(4))
 			h.begin(contents(w.table))
-			err = s.Append(changes)
+			err = changes.appendTo(s)
 		}
 		if err != nil {
 			t.Error(err)
@@ -184,7 +184,7 @@ func contentsOf(t testing.TB, fs vfs.FS, suffix string) (names []string, data ma
 // The log is cut at every byte. Whatever was written whole before the cut is found, nothing else is.
 func TestLogCutAtAnyByte(t *testing.T) {
 	w := newWriter(3)
-	cutAtAnyByte(t, w, 14, func(int) []ledger.Change { return w.group(t, 1+w.random.IntN(3)) })
+	cutAtAnyByte(t, w, 14, func(int) *commit { return w.group(t, 1+w.random.IntN(3)) })
 }
 
 // The same with each way in which a message is finished elsewhere or released, alone in its group.
@@ -201,12 +201,13 @@ func TestLogOfFinishedElsewhereCutAtAnyByte(t *testing.T) {
 		{Kind: cluster.OpElsewhere, MessageID: "n"},
 	}
 	w := newWriter(3)
-	cutAtAnyByte(t, w, len(ops), func(i int) []ledger.Change {
+	cutAtAnyByte(t, w, len(ops), func(i int) *commit {
 		position := cluster.Position{Term: cluster.Term{Number: 1, Node: "a"}, Index: uint64(i + 1)}
-		if err := w.table.Apply(&ledger.LogEntry{Position: position, Op: ops[i]}); err != nil {
+		changes := &commit{}
+		if err := changes.add(w.table, position, ops[i]); err != nil {
 			t.Fatal(err)
 		}
-		return []ledger.Change{w.table.Changed(&ops[i])}
+		return changes
 	})
 	for id, want := range map[string]bool{"m": true, "unknown": true, "n": false} {
 		if finished, elsewhere := w.table.Finished(id); finished != want || elsewhere != want {
@@ -219,7 +220,7 @@ func TestLogOfFinishedElsewhereCutAtAnyByte(t *testing.T) {
 }
 
 // cutAtAnyByte writes groups of changes, and looks at what is found when the log ends at any byte of them.
-func cutAtAnyByte(t *testing.T, w *writer, groups int, group func(i int) []ledger.Change) {
+func cutAtAnyByte(t *testing.T, w *writer, groups int, group func(i int) *commit) {
 	t.Helper()
 	disk := vfs.NewMem()
 	s := open(t, disk)
@@ -232,7 +233,7 @@ func cutAtAnyByte(t *testing.T, w *writer, groups int, group func(i int) []ledge
 	for i := range groups {
 		changes := group(i)
 		h.begin(contents(w.table))
-		if err := s.Append(changes); err != nil {
+		if err := changes.appendTo(s); err != nil {
 			t.Fatal(err)
 		}
 		names, data := contentsOf(t, disk, ".log")
@@ -280,7 +281,7 @@ func FuzzRecovery(f *testing.F) {
 	for range 25 {
 		changes := w.group(f, 1+w.random.IntN(3))
 		h.begin(contents(w.table))
-		if err := s.Append(changes); err != nil {
+		if err := changes.appendTo(s); err != nil {
 			f.Fatal(err)
 		}
 	}

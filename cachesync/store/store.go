@@ -10,8 +10,8 @@
 //	p GENERATION FF INDEX a record of the log: a group of changes after the position in m
 //	f GENERATION NUMBER   an id of the dedupe window or a block of them, in the order of finishing
 //
-// Each write of changes is one atomic batch, so recovery after a crash finds the table as it was at one position. Most writes append one
-// record to the log. When the log is full, a checkpoint updates the table and deletes the log; most messages have finished by then. Before
+// Each write of changes is one atomic batch, so recovery after a crash finds the table as it was at one position. Most writes append their
+// groups to the log. When the log is full, a checkpoint updates the table and deletes the log; most messages have finished by then. Before
 // format version 6, every write is a checkpoint.
 //
 // A replacement table is written beside the old one under the next generation, and becomes valid with the batch that updates m.
@@ -86,7 +86,6 @@ type Store struct {
 	// pending is what the stored table lacks. hasLog is set if the log has records.
 	pending    difference
 	hasLog     bool
-	packer     loggroup.Packer
 	counter    *counter
 	position   cluster.Position
 	generation uint64
@@ -96,7 +95,7 @@ type Store struct {
 	scratch    scratch
 }
 
-var _ cachesync.Store = (*Store)(nil)
+var _ cachesync.LogStore = (*Store)(nil)
 
 // Open opens the store or makes a new one. It fails if another process has it open.
 func Open(options Options) (*Store, error) {
@@ -231,7 +230,10 @@ func (s *Store) commit(batch *pebble.Batch, durably bool) error {
 }
 
 // Append implements cachesync.Store.
-func (s *Store) Append(changes []ledger.Change) error {
+func (s *Store) Append(changes []ledger.Change) error { return s.AppendGroups(nil, changes) }
+
+// AppendGroups implements cachesync.LogStore. Without groups, it makes a checkpoint.
+func (s *Store) AppendGroups(groups []*loggroup.Group, changes []ledger.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
@@ -241,8 +243,9 @@ func (s *Store) Append(changes []ledger.Change) error {
 		s.pending.add(&changes[i])
 	}
 	hasTable := s.position.Index > 0
-	if s.grouping && hasTable && s.pending.bytes <= cmp.Or(s.options.LogBytes, defaultLogBytes) {
-		return s.appendLog(changes)
+	hasRoom := s.pending.bytes <= cmp.Or(s.options.LogBytes, defaultLogBytes)
+	if s.grouping && hasTable && hasRoom && len(groups) > 0 {
+		return s.appendLog(groups)
 	}
 	return s.checkpoint()
 }

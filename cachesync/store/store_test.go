@@ -18,7 +18,6 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/store"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
-	"github.com/understudy-ha/understudy/internal/loggroup"
 	"github.com/understudy-ha/understudy/internal/testmount"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -113,10 +112,10 @@ func newWriter(seed uint64) *writer {
 }
 
 // group applies a few operations and returns what they changed.
-func (w *writer) group(t testing.TB, n int) []ledger.Change {
+func (w *writer) group(t testing.TB, n int) *commit {
 	t.Helper()
-	var changes []ledger.Change
-	for len(changes) < n {
+	changes := &commit{}
+	for len(changes.changes) < n {
 		op := cluster.Op{Kind: cluster.OpReceived, MessageID: fmt.Sprint("m", w.next), WorkflowID: "w", Time: time.UnixMilli(int64(w.next) + 1).UTC()}
 		position := w.table.Position()
 		switch {
@@ -130,16 +129,12 @@ func (w *writer) group(t testing.TB, n int) []ledger.Change {
 			op.Kind = kinds[w.random.IntN(len(kinds))]
 			op.MessageID, op.Step = fmt.Sprint("m", w.random.IntN(w.next+1)), "s"
 			if op.Kind == cluster.OpStepped && w.random.IntN(2) == 0 {
-				op.Payload, _ = proto.Marshal(&mirrorv1.Payload{Original: w.table.Payload(op.MessageID), Envelope: []byte("changed")})
+				previous, _ := w.table.Entry(op.MessageID)
+				op.Payload, _ = proto.Marshal(&mirrorv1.Payload{Original: previous.Payload, Envelope: []byte("changed")})
 			}
 		}
 		position.Index++
-		excerpt := loggroup.FindOriginal(op.Payload, w.table.Payload(op.MessageID))
-		if w.table.Apply(&ledger.LogEntry{Position: position, Op: op}) == nil {
-			change := w.table.Changed(&op)
-			change.Excerpt = excerpt
-			changes = append(changes, change)
-		}
+		_ = changes.add(w.table, position, op) // an invalid operation is skipped
 	}
 	return changes
 }
@@ -157,7 +152,7 @@ func TestWhatWasAppendedIsLoaded(t *testing.T) {
 			t.Fatalf("round %d: loaded\n%+v\nwant\n%+v", round, got, want)
 		}
 		for range 30 {
-			if err := s.Append(w.group(t, 1+w.random.IntN(10))); err != nil {
+			if err := w.group(t, 1+w.random.IntN(10)).appendTo(s); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -201,10 +196,11 @@ func TestLargePayload(t *testing.T) {
 	a := cluster.Term{Number: 1, Node: "a"}
 	payload := bytes.Repeat([]byte("0123456789abcdef"), ledger.MaxPayload/16)
 	for i, op := range []cluster.Op{{Kind: cluster.OpTermBegun}, {Kind: cluster.OpReceived, MessageID: "m", Payload: payload}} {
-		if err := table.Apply(&ledger.LogEntry{Position: cluster.Position{Term: a, Index: uint64(i + 1)}, Op: op}); err != nil {
+		changes := &commit{}
+		if err := changes.add(table, cluster.Position{Term: a, Index: uint64(i + 1)}, op); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Append([]ledger.Change{table.Changed(&op)}); err != nil {
+		if err := changes.appendTo(s); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -226,7 +222,7 @@ func TestDedupeWindowIsTrimmed(t *testing.T) {
 	s := open(t, fs)
 	w := newWriter(5)
 	for range 200 {
-		if err := s.Append(w.group(t, 200)); err != nil {
+		if err := w.group(t, 200).appendTo(s); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -23,21 +22,20 @@ const (
 
 var errMalformed = errors.New("a group of log entries is malformed")
 
-// Expander reads groups, and reuses its memory. The zero value is ready to use.
-type Expander struct{ rows []byte }
-
-// Expand returns the log entries of a group whose first operation has the given position. Their payloads lack their excerpts until
-// the ledger applies them. The entries take ownership of the large pieces.
-func (x *Expander) Expand(packed *mirrorv1.Group, first cluster.Position) ([]logentry.Entry, error) {
+// Expand decodes a group whose first operation has the given position, and takes ownership of packed. The operations lack the ids and
+// excerpts that were left out until the ledger applies them.
+func Expand(packed *mirrorv1.Group, first cluster.Position) (*Group, error) {
 	size, err := s2.DecodedLen(packed.GetRows())
-	if err != nil || size > maxRowBytes || int64(packed.GetCount()) > int64(min(size, maxOperations)) {
+	if err != nil || size > maxRowBytes || packed.GetCount() == 0 || int64(packed.GetCount()) > int64(min(size, maxOperations)) {
 		return nil, fmt.Errorf("%w: it declares %d operations in %d bytes", errMalformed, packed.GetCount(), size)
 	}
-	rows, err := s2.Decode(x.rows[:cap(x.rows)], packed.GetRows())
+	s, _ := scratches.Get().(*scratch)
+	defer scratches.Put(s)
+	rows, err := s2.Decode(s.rows[:cap(s.rows)], packed.GetRows())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
-	x.rows = rows
+	s.rows = rows
 	r := reader{headers: packed.GetHeaders(), rows: rows, large: packed.GetLargePieces()}
 	entries := make([]logentry.Entry, packed.GetCount())
 	for i := range entries {
@@ -50,7 +48,7 @@ func (x *Expander) Expand(packed *mirrorv1.Group, first cluster.Position) ([]log
 	if len(r.rows) > 0 || len(r.large) > 0 {
 		return nil, fmt.Errorf("%w: data follows its last operation", errMalformed)
 	}
-	return entries, nil
+	return &Group{entries: entries, packed: packed}, nil
 }
 
 // reader consumes the rows of a group. A method that fails sets failed, and returns a zero value.
@@ -58,7 +56,10 @@ type reader struct {
 	headers []*mirrorv1.Op
 	rows    []byte
 	large   [][]byte
-	failed  bool
+	// reception is the last one that a row has named, and omitted the size of all excerpts so far.
+	reception uint64
+	omitted   int
+	failed    bool
 }
 
 func (r *reader) row(e *logentry.Entry) {
@@ -69,6 +70,10 @@ func (r *reader) row(e *logentry.Entry) {
 	}
 	e.Op = clusterproto.ToOp(r.headers[header])
 	e.Op.MessageID = string(r.bytes(r.number()))
+	if e.Op.MessageID == "" && e.Op.Kind != cluster.OpTermBegun {
+		r.reception += uint64(protowire.DecodeZigZag(r.varint()))
+		e.Reception = r.reception
+	}
 	e.Op.Receipt = string(r.bytes(r.number()))
 	if e.Op.Payload == nil {
 		return
@@ -83,17 +88,34 @@ func (r *reader) row(e *logentry.Entry) {
 	}
 	from, checksum := r.number(), r.checksum()
 	before, after := r.piece(), r.piece()
-	e.Op.Payload = slices.Concat(before, after)
+	r.omitted += length
+	if r.omitted > maxRowBytes {
+		r.failed = true
+		return
+	}
+	e.Op.Payload = make([]byte, len(before)+length+len(after))
+	copy(e.Op.Payload, before)
+	copy(e.Op.Payload[len(before)+length:], after)
 	e.Excerpt = logentry.Excerpt{At: uint32(len(before)), From: uint32(from), Length: uint32(length), Checksum: checksum, Omitted: true}
 }
 
-func (r *reader) number() int {
+func (r *reader) varint() uint64 {
 	value, size := protowire.ConsumeVarint(r.rows)
-	if size < 0 || value > maxRowBytes {
+	if size < 0 {
 		r.failed = true
 		return 0
 	}
 	r.rows = r.rows[size:]
+	return value
+}
+
+// number reads a size, an offset or an index.
+func (r *reader) number() int {
+	value := r.varint()
+	if value > maxRowBytes {
+		r.failed = true
+		return 0
+	}
 	return int(value)
 }
 

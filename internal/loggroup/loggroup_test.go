@@ -2,6 +2,7 @@ package loggroup_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -38,14 +39,16 @@ func noise(seed byte, size int) []byte {
 // node has a table whose term has begun.
 type node struct {
 	*ledger.Table
-	packer   loggroup.Packer
-	expander loggroup.Expander
+}
+
+func (n *node) Payload(id string) []byte {
+	e, _ := n.Entry(id)
+	return e.Payload
 }
 
 func newNode() *node {
 	n := &node{Table: ledger.New(ledger.Limits{DedupeCount: 5, DedupeTime: time.Hour})}
-	n.write(cluster.Op{Kind: cluster.OpTermBegun})
-	return n
+	return must(n, n.Apply(&ledger.LogEntry{Position: n.next(), Op: cluster.Op{Kind: cluster.OpTermBegun}}))
 }
 
 func (n *node) next() cluster.Position {
@@ -56,17 +59,21 @@ func (n *node) next() cluster.Position {
 func (n *node) write(ops ...cluster.Op) ([]ledger.LogEntry, *mirrorv1.Group) {
 	written := []ledger.LogEntry{}
 	for _, op := range ops {
-		e := ledger.LogEntry{Position: n.next(), Op: op, Excerpt: loggroup.FindOriginal(op.Payload, n.Payload(op.MessageID))}
-		if n.Apply(&e) == nil {
-			n.packer.Add(&e.Op, e.Excerpt)
+		e := ledger.LogEntry{Op: op}
+		if verdict, previous, _ := n.Write(&e); verdict == ledger.Accept {
+			e.Excerpt = loggroup.FindOriginal(op.Payload, previous)
 			written = append(written, e)
 		}
 	}
-	return written, proto.CloneOf(n.packer.Pack())
+	return written, proto.CloneOf(loggroup.Of(written...).Packed())
 }
 
 func (n *node) follow(packed *mirrorv1.Group) ([]ledger.LogEntry, error) {
-	entries, err := n.expander.Expand(packed, n.next())
+	group, err := loggroup.Expand(packed, n.next())
+	if err != nil {
+		return nil, err
+	}
+	entries := group.Entries()
 	for i := 0; err == nil && i < len(entries); i++ {
 		err = n.Apply(&entries[i])
 	}
@@ -98,6 +105,9 @@ func TestGroupsExpandToTheirOperations(t *testing.T) {
 				ops[i] = randomOp(random, master)
 			}
 			want, packed := master.write(ops...)
+			if len(want) == 0 {
+				continue
+			}
 			got, err := standby.follow(packed)
 			if err != nil || !reflect.DeepEqual(got, want) || !reflect.DeepEqual(standby.Entries(), master.Entries()) {
 				t.Fatalf("groups of %d: the standby differs at %v: %v", size, master.Position(), err)
@@ -138,6 +148,48 @@ func TestReplicaWithAnotherOriginalRefusesTheResult(t *testing.T) {
 		if _, err := standby.follow(packed); err == nil || string(standby.Payload("m")) != other {
 			t.Errorf("a standby with %q has %q: %v", other, standby.Payload("m"), err)
 		}
+	}
+}
+
+func TestAGroupHasCommonPartsOnceAndNamesRanges(t *testing.T) {
+	const messages, common, own = 256, 2000, 32 + 100
+	master, standby := newNode(), newNode()
+	for _, c := range []struct {
+		kind  cluster.OpKind
+		limit int
+	}{{cluster.OpReceived, common + messages*(own+20)}, {cluster.OpProducing, 50}, {cluster.OpDone, 50}} {
+		ops := make([]cluster.Op, messages)
+		for i := range ops {
+			random := noise(byte(i), 116)
+			ops[i] = cluster.Op{Kind: c.kind, MessageID: hex.EncodeToString(random[:16])}
+			if c.kind == cluster.OpReceived {
+				ops[i].Payload = append(random[16:], noise(0, common)...)
+			}
+		}
+		want, packed := master.write(ops...)
+		if got, err := standby.follow(packed); err != nil || len(got) != messages || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%v: the standby differs: %v", c.kind, err)
+		}
+		if packed.SizeVT() > c.limit {
+			t.Errorf("%v takes %d bytes, want at most %d", c.kind, packed.SizeVT(), c.limit)
+		}
+	}
+}
+
+func TestReplicaWithoutTheReceptionRefusesAChange(t *testing.T) {
+	master, standby := newNode(), newNode()
+	master.write(received(nil))
+	standby.write(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "other"})
+	_, packed := master.write(cluster.Op{Kind: cluster.OpDone, MessageID: "m"})
+	if _, err := standby.follow(packed); err == nil {
+		t.Error("the change was applied")
+	}
+}
+
+func TestExpandedGroupIsNotEncodedAgain(t *testing.T) {
+	packed, _ := sample()
+	if must(loggroup.Expand(packed, cluster.Position{})).Packed() != packed {
+		t.Error("the group has a new encoding")
 	}
 }
 

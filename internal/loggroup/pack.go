@@ -1,15 +1,9 @@
-// Package loggroup encodes consecutive operations of the log as one record, for the mirror plugin, its standbys and its store. The
-// record has each part that the operations share only once:
-//
-//   - Their kind, workflow, step and time are in a header.
-//   - Their ids and payloads are compressed together, which removes the repeated envelopes and metadata.
-//   - The original that a result contains is left out, because every replica has it from the reception.
-//
-// [Expander.Expand] returns the operations with their positions, so the table decides and applies each one separately. The package is pure.
 package loggroup
 
 import (
 	"encoding/binary"
+	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -27,19 +21,36 @@ const (
 	recentHeaders = 4
 )
 
-// Packer builds groups, and reuses its memory. The zero value is ready to use.
-type Packer struct {
-	headers          []*mirrorv1.Op
-	large            [][]byte
-	rows, compressed []byte
-	count            uint32
+// scratch is the memory that Pack and Expand reuse.
+type scratch struct{ rows, compressed []byte }
+
+var scratches = sync.Pool{New: func() any { return &scratch{} }}
+
+// Pack encodes count operations with their complete payloads. It ignores their positions. The result refers to their large payloads.
+func Pack(count int, entry func(i int) *logentry.Entry) *mirrorv1.Group {
+	s, _ := scratches.Get().(*scratch)
+	defer scratches.Put(s)
+	p := packer{rows: s.rows[:0]}
+	for i := range count {
+		p.add(entry(i))
+	}
+	s.rows, s.compressed = p.rows, s2.Encode(s.compressed[:cap(s.compressed)], p.rows)
+	return &mirrorv1.Group{Count: uint32(count), Headers: p.headers, Rows: slices.Clone(s.compressed), LargePieces: p.large}
 }
 
-// Add appends an operation with its complete payload.
-func (p *Packer) Add(op *cluster.Op, excerpt logentry.Excerpt) {
-	p.count++
+// packer writes the rows of a group.
+type packer struct {
+	headers []*mirrorv1.Op
+	large   [][]byte
+	rows    []byte
+	// reception is the last one that a row has named.
+	reception uint64
+}
+
+func (p *packer) add(e *logentry.Entry) {
+	op, excerpt := &e.Op, e.Excerpt
 	p.rows = protowire.AppendVarint(p.rows, uint64(p.header(op)))
-	p.rows = protowire.AppendString(p.rows, op.MessageID)
+	p.addMessage(e)
 	p.rows = protowire.AppendString(p.rows, op.Receipt)
 	if op.Payload == nil {
 		return
@@ -54,7 +65,7 @@ func (p *Packer) Add(op *cluster.Op, excerpt logentry.Excerpt) {
 }
 
 // header returns the index of the header of an operation, and adds one if necessary.
-func (p *Packer) header(op *cluster.Op) int {
+func (p *packer) header(op *cluster.Op) int {
 	kind, millis, hasPayload := mirrorv1.OpKind(op.Kind), clusterproto.FromTime(op.Time), op.Payload != nil
 	for i := max(0, len(p.headers)-recentHeaders); i < len(p.headers); i++ {
 		h := p.headers[i]
@@ -69,7 +80,7 @@ func (p *Packer) header(op *cluster.Op) int {
 	return len(p.headers) - 1
 }
 
-func (p *Packer) addPiece(piece []byte) {
+func (p *packer) addPiece(piece []byte) {
 	if len(piece) > maxInline {
 		p.rows, p.large = protowire.AppendVarint(p.rows, 0), append(p.large, piece)
 		return
@@ -77,10 +88,15 @@ func (p *Packer) addPiece(piece []byte) {
 	p.rows = append(protowire.AppendVarint(p.rows, uint64(len(piece))+1), piece...)
 }
 
-// Pack returns the operations that were added since its last call. The result is valid until the next call.
-func (p *Packer) Pack() *mirrorv1.Group {
-	p.compressed = s2.Encode(p.compressed[:cap(p.compressed)], p.rows)
-	packed := &mirrorv1.Group{Count: p.count, Headers: p.headers, Rows: p.compressed, LargePieces: p.large}
-	p.headers, p.large, p.rows, p.count = nil, nil, p.rows[:0], 0
-	return packed
+// addMessage names the message of an operation.
+func (p *packer) addMessage(e *logentry.Entry) {
+	id := e.Op.MessageID
+	if e.Reception != 0 {
+		id = ""
+	}
+	p.rows = protowire.AppendString(p.rows, id)
+	if id == "" && e.Op.Kind != cluster.OpTermBegun {
+		p.rows = protowire.AppendVarint(p.rows, protowire.EncodeZigZag(int64(e.Reception-p.reception)))
+		p.reception = e.Reception
+	}
 }

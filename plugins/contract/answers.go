@@ -8,23 +8,18 @@ import (
 	"sync"
 
 	"github.com/understudy-ha/understudy/internal/clusterproto"
-	"github.com/understudy-ha/understudy/internal/loggroup"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
-// commitFunc is CacheSync.Commit.
-type commitFunc = func(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error))
-
-// serveCommits is the plugin's side of the stream of commits: changes go to commit in the order of the
+// serveCommits is the plugin's side of the stream of commits: changes go to the mirror in the order of the
 // stream, and answers go back in the order in which they are settled.
-func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, commit commitFunc) error {
+func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, to CacheSync) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	out := &answers{wake: make(chan struct{}, 1)}
 	var sending sync.WaitGroup
 	sending.Go(func() { out.send(ctx, stream) })
 	defer sending.Wait()
 	defer cancel()
-	var expander loggroup.Expander
 	for {
 		r, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -33,16 +28,16 @@ func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, commit commi
 		if err != nil {
 			return err
 		}
-		group, err := groupOf(r, &expander)
+		group, err := groupOf(r)
 		if err != nil {
 			return err
 		}
 		if len(group) > 0 {
-			serveGroup(ctx, r, group, commit, out)
+			serveGroup(ctx, r, group, to, out)
 			continue
 		}
 		sequence, quiet := r.GetSequence(), r.GetQuiet()
-		commit(ctx, clusterproto.ToTerm(r.GetTerm()), fromCommitRequest(r), quiet, func(result CommitResult, err error) {
+		to.Commit(ctx, clusterproto.ToTerm(r.GetTerm()), fromCommitRequest(r), quiet, func(result CommitResult, err error) {
 			if quiet && result == Committed && err == nil {
 				return
 			}

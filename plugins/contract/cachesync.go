@@ -108,7 +108,7 @@ func (s *cacheSyncServer) Recorded(ctx context.Context, r *cachesyncv1.RecordedR
 }
 
 func (s *cacheSyncServer) Commit(stream cachesyncv1.CacheSyncService_CommitServer) error {
-	return serveCommits(stream, s.impl.Commit)
+	return serveCommits(stream, s.impl)
 }
 
 func (s *cacheSyncServer) Watch(_ *cachesyncv1.WatchRequest, stream cachesyncv1.CacheSyncService_WatchServer) error {

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/understudy-ha/understudy/internal/clusterproto"
-	"github.com/understudy-ha/understudy/internal/loggroup"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
@@ -42,9 +41,6 @@ type commits struct {
 
 	// takesGroups and takesPacked are set once the plugin has reported that it does.
 	takesGroups, takesPacked atomic.Bool
-
-	packing sync.Mutex // guards packer
-	packer  loggroup.Packer
 
 	running sync.WaitGroup // receivers, and sends that nobody waits for
 }

@@ -2,10 +2,11 @@ package contract
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
@@ -40,7 +41,7 @@ func CommitGroup(ctx context.Context, to CacheSync, term Term, ops []Op, settle 
 func fitInRequest(ops []Op) int {
 	bytes := 0
 	for i := range ops {
-		if bytes += len(ops[i].Payload) + entryOverhead; bytes > maxGroupBytes || checkOp(ops[i]) != nil {
+		if bytes += len(ops[i].Payload) + len(ops[i].Receipt) + entryOverhead; bytes > maxGroupBytes || checkOp(ops[i]) != nil {
 			return i
 		}
 	}
@@ -55,7 +56,7 @@ func (c *commits) commitGroup(ctx context.Context, term Term, ops []Op, more boo
 		cost += len(ops[i].Payload) + entryOverhead
 	}
 	if c.takesPacked.Load() {
-		request.Packed = c.pack(ops)
+		request.Packed = packOps(ops)
 	} else {
 		request.Group = listOps(ops)
 	}
@@ -77,16 +78,13 @@ func (c *commits) commitGroup(ctx context.Context, term Term, ops []Op, more boo
 	}
 }
 
-func (c *commits) pack(ops []Op) *mirrorv1.Group {
-	c.packing.Lock()
-	defer c.packing.Unlock()
-	for _, op := range ops {
-		op.Reason = strings.ToValidUTF8(op.Reason, "\uFFFD")
-		c.packer.Add(&op, logentry.Excerpt{})
-	}
-	packed := c.packer.Pack()
-	packed.Rows = slices.Clone(packed.Rows) // another group may be packed before this one is sent
-	return packed
+func packOps(ops []Op) *mirrorv1.Group {
+	var e logentry.Entry
+	return loggroup.Pack(len(ops), func(i int) *logentry.Entry {
+		e.Op = ops[i]
+		e.Op.Reason = strings.ToValidUTF8(e.Op.Reason, "\uFFFD")
+		return &e
+	})
 }
 
 // listOps encodes a group for a plugin that does not take it packed.
@@ -100,9 +98,16 @@ func listOps(ops []Op) []*mirrorv1.Op {
 }
 
 // groupOf returns the changes of a request, without positions. There are none if the request is for a single change.
-func groupOf(r *cachesyncv1.CommitRequest, expander *loggroup.Expander) ([]logentry.Entry, error) {
+func groupOf(r *cachesyncv1.CommitRequest) ([]logentry.Entry, error) {
 	if r.GetPacked() != nil {
-		return expander.Expand(r.GetPacked(), Position{})
+		group, err := loggroup.Expand(r.GetPacked(), Position{})
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(group.Entries(), func(e logentry.Entry) bool { return e.Excerpt.Omitted }) {
+			return nil, errors.New("a group of the host must have its payloads without excerpts")
+		}
+		return group.Entries(), nil
 	}
 	group := make([]logentry.Entry, len(r.GetGroup()))
 	for i, op := range r.GetGroup() {
@@ -111,23 +116,41 @@ func groupOf(r *cachesyncv1.CommitRequest, expander *loggroup.Expander) ([]logen
 	return group, nil
 }
 
+// groupCommitter is a CacheSync that writes a group as one entry of its log. It calls settle once, with an outcome for each change.
+type groupCommitter interface {
+	CommitGroup(term Term, changes []logentry.Entry, settle func([]logentry.Outcome))
+}
+
 // serveGroup commits the changes of a request, and responds when all are settled.
-func serveGroup(ctx context.Context, r *cachesyncv1.CommitRequest, group []logentry.Entry, commit commitFunc, out *answers) {
-	term, open := clusterproto.ToTerm(r.GetTerm()), len(group)
-	answer := &cachesyncv1.CommitResponse{Sequence: r.GetSequence(), GroupResults: make([]cachesyncv1.CommitResult, open), GroupErrors: map[uint32]string{}}
-	var mu sync.Mutex // guards open and answer
+func serveGroup(ctx context.Context, r *cachesyncv1.CommitRequest, group []logentry.Entry, to CacheSync, out *answers) {
+	term, sequence := clusterproto.ToTerm(r.GetTerm()), r.GetSequence()
+	respond := func(outcomes []logentry.Outcome) { out.add(groupResponse(sequence, outcomes)) }
 	for i := range group {
-		op := group[i].Op
-		op.More = r.GetMore() || i < len(group)-1
-		commit(ctx, term, op, false, func(result CommitResult, err error) {
-			mu.Lock()
-			defer mu.Unlock()
-			if answer.GroupResults[i] = cachesyncv1.CommitResult(result); err != nil {
-				answer.GroupErrors[uint32(i)] = strings.ToValidUTF8(err.Error(), "\uFFFD")
-			}
-			if open--; open == 0 {
-				out.add(answer)
+		group[i].Op.More = r.GetMore() || i < len(group)-1
+	}
+	if committer, ok := to.(groupCommitter); ok {
+		committer.CommitGroup(term, group, respond)
+		return
+	}
+	outcomes := make([]logentry.Outcome, len(group))
+	var settled atomic.Int64
+	for i := range group {
+		to.Commit(ctx, term, group[i].Op, false, func(result CommitResult, err error) {
+			outcomes[i] = logentry.Outcome{Result: result, Err: err}
+			if int(settled.Add(1)) == len(outcomes) {
+				respond(outcomes)
 			}
 		})
 	}
+}
+
+func groupResponse(sequence uint64, outcomes []logentry.Outcome) *cachesyncv1.CommitResponse {
+	r := &cachesyncv1.CommitResponse{Sequence: sequence, GroupResults: make([]cachesyncv1.CommitResult, len(outcomes)), GroupErrors: map[uint32]string{}}
+	for i, o := range outcomes {
+		r.GroupResults[i] = cachesyncv1.CommitResult(o.Result)
+		if o.Err != nil {
+			r.GroupErrors[uint32(i)] = strings.ToValidUTF8(o.Err.Error(), "\uFFFD")
+		}
+	}
+	return r
 }

@@ -1,4 +1,4 @@
-// Package logentry has the entry of the mirror's log, which the ledger applies and package loggroup encodes.
+// Package logentry has the operations of the mirror's log, which the ledger applies and package loggroup encodes.
 package logentry
 
 import (
@@ -11,11 +11,20 @@ import (
 type Entry struct {
 	Position cluster.Position
 	Op       cluster.Op
-	Excerpt  Excerpt
+	// Reception, unless 0, is the index at which this term has received the message. It is encoded in place of the id, which the ledger
+	// restores.
+	Reception uint64
+	Excerpt   Excerpt
 }
 
 // Size returns the approximate size of the entry in memory, in bytes.
 func (e *Entry) Size() int { return e.Op.Size() }
+
+// Outcome is the result of one operation of a commit.
+type Outcome struct {
+	Result cluster.CommitResult
+	Err    error
+}
 
 // Excerpt is a range of an operation's payload that is also in the payload which it replaces. Every replica has those bytes, so they need
 // not be sent or stored again. There is no excerpt if Length is 0.
@@ -24,7 +33,7 @@ type Excerpt struct {
 	At, From, Length uint32
 	// Checksum is the CRC-32 of the bytes. It detects a replica whose payload differs from the writer's.
 	Checksum uint32
-	// Omitted is set while the new payload lacks the bytes. The ledger inserts them.
+	// Omitted is set while the new payload has a gap in place of the bytes. The ledger fills it.
 	Omitted bool
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/internal/cluster/lineage"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 	"github.com/understudy-ha/understudy/internal/retention"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -286,6 +288,16 @@ func (m *mirror) Commit(_ context.Context, term contract.Term, op contract.Op, q
 		return
 	}
 	r.replicator.Commit(term, op, quiet, settle)
+}
+
+// CommitGroup is Commit for changes that become one entry of the log. Package contract calls it for a request with several.
+func (m *mirror) CommitGroup(term contract.Term, changes []logentry.Entry, settle func([]logentry.Outcome)) {
+	r, err := m.current()
+	if err != nil {
+		settle(slices.Repeat([]logentry.Outcome{{Result: contract.NotLeading, Err: err}}, len(changes)))
+		return
+	}
+	r.replicator.CommitGroup(term, changes, settle)
 }
 
 // groupedStoreVersion is the first format version whose store may have one record for a group.

@@ -582,7 +582,7 @@ func (x *LogEntry) GetOp() *Op {
 	return nil
 }
 
-// Group is consecutive changes of one term, with their shared parts once. Package internal/loggroup writes and expands it.
+// Group is the changes of one commit, with their shared parts once. Package internal/loggroup writes and expands it.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Count uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
@@ -590,7 +590,9 @@ type Group struct {
 	Headers []*Op `protobuf:"bytes,2,rep,name=headers,proto3" json:"headers,omitempty"`
 	// One block in the S2 format, with a row for each change. Numbers are varints, and a text follows its length:
 	//
-	//	row     = header's index, message id, receipt, [payload if the header has one]
+	//	row     = header's index, message, receipt, [payload if the header has one]
+	//	message = id, which is empty for the beginning of a term
+	//	        | empty id, the index of its reception in this term minus the last such index in the group (ZigZag)
 	//	payload = 0, piece
 	//	        | excerpt's length, its offset in the previous payload, its CRC-32 (4 bytes, lowest first), piece before, piece after
 	//	piece   = length + 1, bytes
@@ -756,7 +758,7 @@ type HelloReply struct {
 	Tail []*LogEntry `protobuf:"bytes,5,rep,name=tail,proto3" json:"tail,omitempty"`
 	// It understands Batch.tail.
 	TakesTail bool `protobuf:"varint,6,opt,name=takes_tail,json=takesTail,proto3" json:"takes_tail,omitempty"`
-	// It understands Batch.group.
+	// It understands Batch.groups.
 	TakesGroups   bool `protobuf:"varint,7,opt,name=takes_groups,json=takesGroups,proto3" json:"takes_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1154,7 +1156,7 @@ type Batch struct {
 	// Entries of the previous term, with their positions, in place of a snapshot. Such a batch has nothing else.
 	Tail []*LogEntry `protobuf:"bytes,5,rep,name=tail,proto3" json:"tail,omitempty"`
 	// In place of entries, which only standbys up to 0.5.0 get.
-	Group         *Group `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
+	Groups        []*Group `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1224,9 +1226,9 @@ func (x *Batch) GetTail() []*LogEntry {
 	return nil
 }
 
-func (x *Batch) GetGroup() *Group {
+func (x *Batch) GetGroups() []*Group {
 	if x != nil {
-		return x.Group
+		return x.Groups
 	}
 	return nil
 }
@@ -2049,15 +2051,15 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x05first\x18\x03 \x01(\bR\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12;\n" +
 	"\bposition\x18\x05 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x121\n" +
-	"\x05seals\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\"\xc9\x02\n" +
+	"\x05seals\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\"\xcb\x02\n" +
 	"\x05Batch\x128\n" +
 	"\aentries\x18\x01 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\aentries\x12=\n" +
 	"\tcommitted\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\tcommitted\x12?\n" +
 	"\vin_sync_set\x18\x03 \x01(\v2\x1f.understudy.mirror.v1.InSyncSetR\tinSyncSet\x12\x1f\n" +
 	"\vfirst_index\x18\x04 \x01(\x04R\n" +
 	"firstIndex\x122\n" +
-	"\x04tail\x18\x05 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\x04tail\x121\n" +
-	"\x05group\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.GroupR\x05group\"\xc7\x01\n" +
+	"\x04tail\x18\x05 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\x04tail\x123\n" +
+	"\x06groups\x18\x06 \x03(\v2\x1b.understudy.mirror.v1.GroupR\x06groups\"\xc7\x01\n" +
 	"\x10ReplicateRequest\x123\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1b.understudy.mirror.v1.HelloH\x00R\x05hello\x12A\n" +
 	"\bsnapshot\x18\x02 \x01(\v2#.understudy.mirror.v1.SnapshotChunkH\x00R\bsnapshot\x123\n" +
@@ -2199,7 +2201,7 @@ var file_understudy_mirror_v1_mirror_proto_depIdxs = []int32{
 	25, // 21: understudy.mirror.v1.Batch.committed:type_name -> understudy.cluster.v1.Position
 	10, // 22: understudy.mirror.v1.Batch.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
 	6,  // 23: understudy.mirror.v1.Batch.tail:type_name -> understudy.mirror.v1.LogEntry
-	7,  // 24: understudy.mirror.v1.Batch.group:type_name -> understudy.mirror.v1.Group
+	7,  // 24: understudy.mirror.v1.Batch.groups:type_name -> understudy.mirror.v1.Group
 	8,  // 25: understudy.mirror.v1.ReplicateRequest.hello:type_name -> understudy.mirror.v1.Hello
 	13, // 26: understudy.mirror.v1.ReplicateRequest.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
 	14, // 27: understudy.mirror.v1.ReplicateRequest.batch:type_name -> understudy.mirror.v1.Batch
