@@ -160,7 +160,7 @@ func ConsumerOptions(poll string) []component.Option {
 	}, records.Options(), []component.Option{
 		{Name: "last-line", Type: component.TypeString, Default: lastLineAuto, Choices: []string{lastLineAuto, lastLineFail, "deliver"},
 			Doc: "With `records`: what happens to a last line that has [no line break](files.md#files-that-change), and so may be unfinished. " +
-				"`auto` delivers the line, but fails it if the file is kept (`after: keep`) and has grown since it was first read. " +
+				"`auto` delivers the line, but fails it if the file is kept (`after: keep`) and has grown after it was read with a line break at its end. " +
 				"`fail` at compatibility level 0.5 for kept files without `marker` or `temporary`, except on S3."},
 		{Name: "if-grown", Type: component.TypeString, Default: grownReread, Choices: []string{grownContinue, grownReread, grownAsk},
 			Doc: "What is delivered when a file that was already read [has grown](files.md#files-that-change): only its new records (`continue`), or all of them " +

@@ -97,7 +97,7 @@ func ProducerOptions(appends bool) []component.Option {
 			"A name cannot lead out of the folder."},
 		{Name: "number-parts", Type: component.TypeString, Default: "always", Choices: []string{"always", "if-equal"},
 			Doc: "If a message has several parts: whether their file names always get [numbers](files.md#file-names), or only if the names would be equal. " +
-				"`if-equal` at compatibility level 0.5."},
+				"The default name, and a name made of the message id, get numbers in either case. `if-equal` at compatibility level 0.5."},
 		ifExists,
 		{Name: "marker", Type: component.TypeString, Doc: "A suffix such as `.done`. After each file, an empty file with this suffix is written."},
 		{Name: "collect", Type: component.TypeObject, Doc: "[Collect](files.md#collect-records-into-one-file) many records into one file.", Options: []component.Option{
