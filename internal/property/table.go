@@ -171,7 +171,7 @@ func programSection() Section {
 				Key: "workload.demoted", Type: Command, Users: []string{Host},
 				Help: "A command or URL that succeeds when a warm program has stopped working.",
 				Note: "After `workload.demote`, the node repeats this check until it succeeds. Without the check, the program counts as demoted once " +
-					"`workload.demote` has succeeded.",
+					"`workload.demote` has succeeded or, if that is a signal, once the program has exited.",
 			},
 			{
 				Key: "workload.ready", Type: Command, Users: []string{Host},
