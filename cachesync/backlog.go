@@ -59,6 +59,14 @@ func (b *backlog) drop(n int) {
 	}
 }
 
+// discardPacked frees the encodings of the groups between two indexes. They would double the memory of a long backlog.
+func (b *backlog) discardPacked(after, upTo uint64) {
+	rest := b.beyond(after)
+	for _, l := range rest[:len(rest)-len(b.beyond(upTo))] {
+		l.group.DiscardPacked()
+	}
+}
+
 // take returns the log after an index and its size: groups of up to limit bytes, but at least one if there is one.
 func (b *backlog) take(after uint64, limit int) (groups []*loggroup.Group, size int) {
 	for _, next := range b.beyond(after) {

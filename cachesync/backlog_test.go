@@ -55,3 +55,14 @@ func TestBacklogKeepsWhatIsNeeded(t *testing.T) {
 		}
 	}
 }
+
+func TestBacklogDiscardsOnlyTheGivenEncodings(t *testing.T) {
+	b, _ := backlogOfTens()
+	for i, l := range b.groups.all() {
+		packed := l.group.Packed()
+		b.discardPacked(20, 35)
+		if discarded := l.group.Packed() != packed; discarded != (i == 1) {
+			t.Errorf("the encoding of group %d is discarded: %t", i, discarded)
+		}
+	}
+}

@@ -76,7 +76,7 @@ type Answer struct {
 
 // Batch is a consecutive part of the log. An empty Batch is a heartbeat.
 type Batch struct {
-	// A standby with Answer.TakesGroups gets Groups, and any other gets their operations as Entries.
+	// Groups is used with Parts.Groups and Answer.TakesGroups. Otherwise Entries has their operations.
 	Groups  []*loggroup.Group
 	Entries []ledger.LogEntry
 	// Member is set if commits wait for the receiving standby. Record implies this, but older versions without Records need the flag.

@@ -241,6 +241,7 @@ func (g *masterState) advanceLocked(r *Replicator) {
 		r.room.Broadcast()
 	}
 	if committed > g.committed {
+		g.log.discardPacked(g.committed, committed) // only a standby that lags still needs these groups
 		g.committed = committed
 		r.movedLocked()
 	}

@@ -54,7 +54,7 @@ func openStandby(t *testing.T, fs vfs.FS) storedStandby {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	r, err := cachesync.New(config, cachesync.Parts{Peers: &node{net: &network{}}, Store: s, Log: log})
+	r, err := cachesync.New(config, cachesync.Parts{Groups: true, Peers: &node{net: &network{}}, Store: s, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,10 @@ const partBytes = 1 << 20
 // journal writes the table's changes to the store, in order, one write at a time. Changes that are queued during a write share the next
 // fsync (group commit). Without a store nothing is queued and everything counts as written.
 type journal struct {
-	store Store
-	wake  chan struct{}
-	ended chan struct{} // closed when run has returned
+	store    Store
+	logStore LogStore // store, if it gets groups; otherwise nil
+	wake     chan struct{}
+	ended    chan struct{} // closed when run has returned
 
 	// The fields below are guarded by Replicator.mu.
 
@@ -279,15 +280,14 @@ func (j *journal) write(next journalQueue) error {
 	case first.promise != nil:
 		return j.store.Keep(*first.promise)
 	}
-	log, keepsLog := j.store.(LogStore)
-	if !keepsLog {
+	if j.logStore == nil {
 		return j.store.Append(next.changes)
 	}
 	groups := make([]*loggroup.Group, len(next.items))
 	for i, item := range next.items {
 		groups[i] = item.group
 	}
-	return log.AppendGroups(groups, next.changes)
+	return j.logStore.AppendGroups(groups, next.changes)
 }
 
 func (j *journal) writtenLocked(items []journalItem) {

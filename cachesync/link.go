@@ -59,7 +59,7 @@ type link struct {
 type lane struct {
 	cancel context.CancelCauseFunc
 	out    Stream
-	// takesGroups is Answer.TakesGroups.
+	// takesGroups is set if the standby gets Batch.Groups.
 	takesGroups bool
 	// tail is nil unless it has yet to be sent in place of a snapshot.
 	tail []ledger.LogEntry
@@ -256,7 +256,7 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 		k.beginStreamLocked(answer.Position, nil)
 		k.r.reviewLocked(k.masterState)
 	}
-	k.stream.cancel, k.stream.out, k.stream.takesGroups = cancel, stream, answer.TakesGroups
+	k.stream.cancel, k.stream.out, k.stream.takesGroups = cancel, stream, answer.TakesGroups && k.r.groups
 	k.r.mu.Unlock()
 
 	var receiving sync.WaitGroup

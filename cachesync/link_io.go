@@ -133,7 +133,7 @@ func (k *link) sendFirst(stream Stream, batch *Batch) error {
 const snapshotPart = 256 << 10
 
 // joinerBatch bounds the batches for a standby that commits do not wait for, for the same reason. It does not apply from a round trip
-// of farAway on, where small batches would leave bandwidth unused.
+// of farAway on, where small batches would leave bandwidth unused. A larger group is not divided.
 const (
 	joinerBatch = 128 << 10
 	farAway     = 5 * time.Millisecond

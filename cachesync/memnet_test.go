@@ -137,7 +137,7 @@ func (n *network) start(id string) *node {
 		config.LagTimeout = time.Hour
 	}
 	p := &node{id: id, net: n, changed: make(chan struct{}, 1), ended: make(chan struct{})}
-	parts := cachesync.Parts{Peers: p, Recorder: n.recorder, Log: n.log(id), Now: p.now}
+	parts := cachesync.Parts{Groups: true, Peers: p, Recorder: n.recorder, Log: n.log(id), Now: p.now}
 	if d := n.disks[id]; d != nil {
 		p.store = d.open(n)
 		parts.Store = p.store

@@ -29,6 +29,7 @@ const positionInterval = 100 * time.Millisecond
 type Replicator struct {
 	config   Config
 	peers    Peers
+	groups   bool     // Parts.Groups
 	recorder Recorder // may be nil
 	admit    func(generation.Generation) error
 	now      func() time.Time
@@ -61,6 +62,8 @@ type Parts struct {
 	Peers Peers
 	// Store keeps the table on disk; nil keeps it in memory only. The caller closes it, after Run.
 	Store Store
+	// Groups allows Batch.Groups and LogStore. Without it, Peers and Store get single operations, which is slower.
+	Groups bool
 	// Recorder is nil without a quorum.
 	Recorder Recorder
 	// Admit returns why this node must not follow a master of a later generation than its table has. If it is nil, it follows all.
@@ -79,6 +82,7 @@ func New(config Config, parts Parts) (*Replicator, error) {
 	r := &Replicator{
 		config:    config,
 		peers:     parts.Peers,
+		groups:    parts.Groups,
 		recorder:  parts.Recorder,
 		admit:     parts.Admit,
 		now:       parts.Now,
@@ -94,6 +98,9 @@ func New(config Config, parts Parts) (*Replicator, error) {
 	}
 	r.room = sync.NewCond(&r.mu)
 	r.journal = newJournal(parts.Store, &r.mu, r.writtenLocked)
+	if parts.Groups {
+		r.journal.logStore, _ = parts.Store.(LogStore)
+	}
 	if parts.Store != nil {
 		if err := r.recover(parts.Store); err != nil {
 			return nil, err

@@ -28,7 +28,7 @@ func (r receptions) replace(old, e *cluster.Entry) {
 }
 
 // receptionOf returns the LogEntry.Reception for an operation on a message, which may be nil. Only receptions of the current term are
-// used, because version 0.1.0 does not record them.
+// used, because the index alone is then a whole position.
 func (t *Table) receptionOf(e *cluster.Entry) uint64 {
 	if isReferable(e) && e.Arrival.Term == t.position.Term {
 		return e.Arrival.Index

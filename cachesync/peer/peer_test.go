@@ -99,7 +99,7 @@ func startStored(t testing.TB, a ether, id string, kept cachesync.Store, change 
 	if err != nil {
 		t.Fatal(err)
 	}
-	replicator, err := cachesync.New(mirror, cachesync.Parts{Peers: hub, Store: kept, Log: log})
+	replicator, err := cachesync.New(mirror, cachesync.Parts{Groups: true, Peers: hub, Store: kept, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -48,7 +48,9 @@ func Expand(packed *mirrorv1.Group, first cluster.Position) (*Group, error) {
 	if len(r.rows) > 0 || len(r.large) > 0 {
 		return nil, fmt.Errorf("%w: data follows its last operation", errMalformed)
 	}
-	return &Group{entries: entries, packed: packed}, nil
+	group := Of(entries...)
+	group.packed.Store(packed)
+	return group, nil
 }
 
 // reader consumes the rows of a group. A method that fails sets failed, and returns a zero value.

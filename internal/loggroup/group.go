@@ -12,6 +12,7 @@ package loggroup
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/logentry"
@@ -22,8 +23,8 @@ import (
 type Group struct {
 	entries []logentry.Entry
 
-	packing sync.Once
-	packed  *mirrorv1.Group
+	packing sync.Mutex // makes concurrent callers of Packed share one encoding
+	packed  atomic.Pointer[mirrorv1.Group]
 }
 
 // Of takes ownership of entries, which must not be empty.
@@ -57,13 +58,18 @@ func (g *Group) After(index uint64) *Group {
 
 // Packed returns the encoding, which must not be modified. An expanded group keeps the one that it came with.
 func (g *Group) Packed() *mirrorv1.Group {
-	g.packing.Do(func() {
-		if g.packed == nil {
-			g.packed = Pack(len(g.entries), func(i int) *logentry.Entry { return &g.entries[i] })
-		}
-	})
-	return g.packed
+	g.packing.Lock()
+	defer g.packing.Unlock()
+	packed := g.packed.Load()
+	if packed == nil {
+		packed = Pack(len(g.entries), func(i int) *logentry.Entry { return &g.entries[i] })
+		g.packed.Store(packed)
+	}
+	return packed
 }
+
+// DiscardPacked frees the encoding, which Size does not count. It never blocks. The next call of Packed encodes the group again.
+func (g *Group) DiscardPacked() { g.packed.Store(nil) }
 
 // AppendEntries appends the operations of groups to entries.
 func AppendEntries(entries []logentry.Entry, groups []*Group) []logentry.Entry {

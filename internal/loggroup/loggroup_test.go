@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -163,7 +164,7 @@ func TestAGroupHasCommonPartsOnceAndNamesRanges(t *testing.T) {
 			random := noise(byte(i), 116)
 			ops[i] = cluster.Op{Kind: c.kind, MessageID: hex.EncodeToString(random[:16])}
 			if c.kind == cluster.OpReceived {
-				ops[i].Payload = append(random[16:], noise(0, common)...)
+				ops[i].Payload = slices.Concat(random[16:], noise(0, common))
 			}
 		}
 		want, packed := master.write(ops...)
@@ -186,10 +187,15 @@ func TestReplicaWithoutTheReceptionRefusesAChange(t *testing.T) {
 	}
 }
 
-func TestExpandedGroupIsNotEncodedAgain(t *testing.T) {
+func TestGroupKeepsItsEncodingUntilThatIsDiscarded(t *testing.T) {
 	packed, _ := sample()
-	if must(loggroup.Expand(packed, cluster.Position{})).Packed() != packed {
+	group := must(loggroup.Expand(packed, cluster.Position{}))
+	if group.Packed() != packed {
 		t.Error("the group has a new encoding")
+	}
+	group.DiscardPacked()
+	if again := group.Packed(); again == packed || !proto.Equal(again, packed) {
+		t.Error("want a new and equal encoding")
 	}
 }
 

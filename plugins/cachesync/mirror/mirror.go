@@ -159,7 +159,7 @@ func start(config Config, log *slog.Logger) (_ *running, err error) {
 		nodeID: config.Mirror.NodeID, group: config.group().String(), ehcache: config.Ehcache,
 		replicatorEnded: make(chan error, 1), hubEnded: make(chan error, 1),
 	}
-	parts := cachesync.Parts{Log: log, Now: now}
+	parts := cachesync.Parts{Groups: true, Log: log, Now: now}
 	if config.Records {
 		r.recorder = newRecorder()
 		parts.Recorder = r.recorder
