@@ -123,10 +123,11 @@ func (m *Machine) newer(next, current *leader) bool {
 	return next.term.Compare(current.term) > 0
 }
 
-// noteSecondHand reports, once, that the master is known only from the reports of peers.
+// noteSecondHand reports, once, that the master is known only from the reports of peers. A new master gets the usual time, because
+// a report can overtake its first heartbeat.
 func (m *Machine) noteSecondHand() {
 	l := &m.leader
-	followsByHostOnly := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(l.term.Node)
+	followsByHostOnly := l.term.Node != m.cfg.ID && m.now-max(l.direct, l.since, m.cfg.Start) >= m.patience(l.term.Node)
 	if followsByHostOnly && !l.secondHand {
 		m.report(SecondHand, l.term.Node, "only other nodes report the master: its datagrams do not arrive here")
 	}
