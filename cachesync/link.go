@@ -23,7 +23,7 @@ var (
 	errNoAnswer  = errors.New("does not answer")
 	errTermEnded = errors.New("this node does not lead any more")
 	errBadAck    = errors.New("acknowledges what was never sent")
-	errBehind    = errors.New("it came back with less than it had")
+	errBehind    = errors.New("it lacks entries that the log no longer has, and needs a copy of the table")
 	errOutrun    = errors.New("more is written than it takes")
 	errDrags     = errors.New("much slower than the other standbys")
 	errSlow      = errors.New("behind for longer than cachesync.lag.timeout")
@@ -63,6 +63,8 @@ type lane struct {
 	takesGroups bool
 	// tail is nil unless it has yet to be sent in place of a snapshot.
 	tail []ledger.LogEntry
+	// beganWithTail is set if the standby lacked only the last entries of the previous term, which is usual after a crash.
+	beganWithTail bool
 	// ready is set once the first batch and the snapshot, if any, have been sent. From then on any goroutine may send batches.
 	ready bool
 	// sending is set while a goroutine sends; batch belongs to that goroutine.
@@ -214,7 +216,7 @@ func (k *link) beginStreamLocked(position cluster.Position, missing []ledger.Log
 		return
 	}
 	if missing != nil {
-		k.stream.tail = missing
+		k.stream.tail, k.stream.beganWithTail = missing, true
 		k.progress.beginSnapshot(g.base.Index, 0)
 		return
 	}

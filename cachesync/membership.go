@@ -235,7 +235,11 @@ func (r *Replicator) takeEffectLocked(g *masterState, now time.Time) {
 		if why != nil && !is {
 			k.set.joining = false
 		}
-		if was && !is {
+		catchesUp := old.Version == 0 && k.stream != nil && k.stream.beganWithTail && (why == nil || errors.Is(why, errBehind))
+		switch left := was && !is; {
+		case left && catchesUp:
+			r.log.Info("mirror: a standby is receiving the last entries of the previous term", "peer", id)
+		case left:
 			r.log.Warn("mirror: a standby is out of sync, going on without it", "peer", id, "reason", why)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,7 +50,8 @@ func TestTakeoverCopiesOnlyTheTail(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				net := newNetwork(t, 1, nil)
 				defer net.stop()
-				net.noTails = older
+				var log logBuffer
+				net.noTails, net.log = older, log.logger
 				a, b, c := net.start("a"), net.start("b"), net.start("c")
 				lead(t, a, 1)
 				<-begin(a, 1, received("committed"))
@@ -61,6 +63,10 @@ func TestTakeoverCopiesOnlyTheTail(t *testing.T) {
 				taken := lead(t, c, 2)
 				if copied := net.pulls > 0 || net.chunks.Load() > 0; copied != older || len(taken.Entries) != 2 {
 					t.Errorf("%s behind, older %v: a table was copied: %v; taken over %+v", behind, older, copied, taken)
+				}
+				synctest.Wait()
+				if warned := strings.Contains(log.String(), "out of sync"); warned != (older && behind == "b") {
+					t.Errorf("%s behind, older %v: a warning about the standby: %v", behind, older, warned)
 				}
 				if got := b.Snapshot().Entries(); !reflect.DeepEqual(got, taken.Entries) || c.State().InSyncStandbys != 1 {
 					t.Errorf("%s behind, older %v: b has %+v; c is %+v", behind, older, got, c.State())
