@@ -2,6 +2,7 @@ package cachesync
 
 import (
 	"math"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
@@ -63,6 +64,26 @@ func TestBacklogDiscardsOnlyTheGivenEncodings(t *testing.T) {
 		b.discardPacked(20, 35)
 		if discarded := l.group.Packed() != packed; discarded != (i == 1) {
 			t.Errorf("the encoding of group %d is discarded: %t", i, discarded)
+		}
+	}
+}
+
+func TestBacklogCountsBytesWhileItGrowsAndShrinks(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var b backlog
+	sizeUpTo := []int{0}
+	for last := uint64(1); last < 5000; last++ {
+		var e ledger.LogEntry
+		e.Position.Index, e.Op.Payload = last, make([]byte, random.IntN(100))
+		b.push(loggroup.Of(e))
+		sizeUpTo = append(sizeUpTo, sizeUpTo[last-1]+e.Size())
+		index := b.before + random.Uint64N(last-b.before+1)
+		if random.IntN(50) == 0 {
+			b.dropTo(index)
+		}
+		groups, size := b.take(index, math.MaxInt)
+		if want := sizeUpTo[last] - sizeUpTo[index]; size != want || b.after(index) != want || len(groups) != int(last-index) {
+			t.Fatalf("from %d to %d: %d groups with %d bytes, want %d bytes", index, last, len(groups), size, want)
 		}
 	}
 }

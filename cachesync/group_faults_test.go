@@ -8,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/store"
@@ -40,28 +38,29 @@ func logOf(t *testing.T, ops []cluster.Op) ([]ledger.LogEntry, *ledger.Table) {
 // storedStandby is a standby with the real store. The test acts as its master.
 type storedStandby struct {
 	*cachesync.Replicator
-	t     *testing.T
-	store *store.Store
-	fs    vfs.FS
+	t      *testing.T
+	store  *store.Store
+	dir    string
+	groups bool
 }
 
-func openStandby(t *testing.T, fs vfs.FS) storedStandby {
+func openStandby(t *testing.T, dir string, groups bool) storedStandby {
 	t.Helper()
 	config, log := cachesync.ConfigFrom(property.Defaults(property.CacheSync)), slog.New(slog.DiscardHandler)
 	config.NodeID = "b"
-	s, err := store.Open(store.Options{Dir: "mirror", FS: fs, DedupeCount: config.Limits.DedupeCount, Log: log})
+	s, err := store.Open(store.Options{Dir: dir, DedupeCount: config.Limits.DedupeCount, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	r, err := cachesync.New(config, cachesync.Parts{Groups: true, Peers: &node{net: &network{}}, Store: s, Log: log})
+	r, err := cachesync.New(config, cachesync.Parts{Groups: groups, Peers: &node{net: &network{}}, Store: s, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := s.SetGrouping(true); err != nil {
 		t.Fatal(err)
 	}
-	return storedStandby{Replicator: r, t: t, store: s, fs: fs}
+	return storedStandby{Replicator: r, t: t, store: s, dir: dir, groups: groups}
 }
 
 func (s storedStandby) connect() *cachesync.Session {
@@ -86,7 +85,7 @@ func (s storedStandby) restart() storedStandby {
 	if err := s.store.Close(); err != nil {
 		s.t.Fatal(err)
 	}
-	next := openStandby(s.t, s.fs)
+	next := openStandby(s.t, s.dir, s.groups)
 	if got, want := next.Table(), s.Table(); !reflect.DeepEqual(got, want) {
 		s.t.Fatalf("the store has\n%+v, want\n%+v", got, want)
 	}
@@ -94,10 +93,16 @@ func (s storedStandby) restart() storedStandby {
 }
 
 func TestAStandbyThatFailsWithinAGroupStoresWhatItHasApplied(t *testing.T) {
+	t.Run("as groups", func(t *testing.T) { failWithinAGroup(t, true) })
+	t.Run("as changes", func(t *testing.T) { failWithinAGroup(t, false) })
+}
+
+func failWithinAGroup(t *testing.T, groups bool) {
+	t.Helper()
 	ops, _ := mixedChanges(3)
 	log, master := logOf(t, ops)
 	for bad := 1; bad < len(log); bad++ {
-		b := openStandby(t, vfs.NewMem())
+		b := openStandby(t, t.TempDir(), groups)
 		if err := b.send(loggroup.Of(log[0])); err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ var (
 	errNoAnswer  = errors.New("does not answer")
 	errTermEnded = errors.New("this node does not lead any more")
 	errBadAck    = errors.New("acknowledges what was never sent")
-	errBehind    = errors.New("it lacks entries that the log no longer has, and needs a copy of the table")
+	errBehind    = errors.New("it lacks changes that are no longer in the master's log")
 	errOutrun    = errors.New("more is written than it takes")
 	errDrags     = errors.New("much slower than the other standbys")
 	errSlow      = errors.New("behind for longer than cachesync.lag.timeout")

@@ -235,7 +235,8 @@ func (r *Replicator) takeEffectLocked(g *masterState, now time.Time) {
 		if why != nil && !is {
 			k.set.joining = false
 		}
-		catchesUp := old.Version == 0 && k.stream != nil && k.stream.beganWithTail && (why == nil || errors.Is(why, errBehind))
+		getsTail := old.Version == 0 && k.stream != nil && k.stream.beganWithTail
+		catchesUp := getsTail && k.promptLocked(now) && (why == nil || errors.Is(why, errBehind))
 		switch left := was && !is; {
 		case left && catchesUp:
 			r.log.Info("mirror: a standby is receiving the last entries of the previous term", "peer", id)

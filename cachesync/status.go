@@ -36,7 +36,7 @@ type PeerStatus struct {
 	ID                string
 	Connected, InSync bool
 	Acknowledged      cluster.Position
-	// LagEntries is the number of log entries that the standby has not acknowledged. If there are any, Lag is how long the master has been
+	// LagEntries is the number of changes that the standby has not acknowledged. If there are any, Lag is how long the master has been
 	// waiting for its acknowledgement, or how long ago the standby stopped following the log.
 	LagEntries uint64
 	Lag        time.Duration

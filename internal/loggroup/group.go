@@ -1,5 +1,5 @@
-// Package loggroup has the unit of the mirror's log: the operations of one commit. The master encodes a [Group] once, and its standbys and
-// all stores get those bytes. The encoding has each part that the operations share only once:
+// Package loggroup has the unit of the mirror's log: the operations of one commit. The stores and standbys that a commit waits for
+// share one encoding of its [Group]. The encoding has each part that the operations share only once:
 //
 //   - Their kind, workflow, step and time are in a header.
 //   - Their ids and payloads are compressed together, which removes the repeated envelopes and metadata.
@@ -23,8 +23,9 @@ import (
 type Group struct {
 	entries []logentry.Entry
 
-	packing sync.Mutex // makes concurrent callers of Packed share one encoding
-	packed  atomic.Pointer[mirrorv1.Group]
+	packing   sync.Mutex // makes concurrent callers of Packed share one encoding
+	packed    atomic.Pointer[mirrorv1.Group]
+	discarded atomic.Bool
 }
 
 // Of takes ownership of entries, which must not be empty.
@@ -65,11 +66,17 @@ func (g *Group) Packed() *mirrorv1.Group {
 		packed = Pack(len(g.entries), func(i int) *logentry.Entry { return &g.entries[i] })
 		g.packed.Store(packed)
 	}
+	if g.discarded.Load() {
+		g.packed.Store(nil)
+	}
 	return packed
 }
 
-// DiscardPacked frees the encoding, which Size does not count. It never blocks. The next call of Packed encodes the group again.
-func (g *Group) DiscardPacked() { g.packed.Store(nil) }
+// DiscardPacked frees the encoding, which Size does not count. It never blocks. Each later call of Packed encodes the group again.
+func (g *Group) DiscardPacked() {
+	g.discarded.Store(true)
+	g.packed.Store(nil)
+}
 
 // AppendEntries appends the operations of groups to entries.
 func AppendEntries(entries []logentry.Entry, groups []*Group) []logentry.Entry {

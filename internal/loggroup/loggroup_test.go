@@ -194,8 +194,8 @@ func TestGroupKeepsItsEncodingUntilThatIsDiscarded(t *testing.T) {
 		t.Error("the group has a new encoding")
 	}
 	group.DiscardPacked()
-	if again := group.Packed(); again == packed || !proto.Equal(again, packed) {
-		t.Error("want a new and equal encoding")
+	if again := group.Packed(); again == packed || again == group.Packed() || !proto.Equal(again, packed) {
+		t.Error("want a new and equal encoding each time")
 	}
 }
 

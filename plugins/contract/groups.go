@@ -116,11 +116,6 @@ func groupOf(r *cachesyncv1.CommitRequest) ([]logentry.Entry, error) {
 	return group, nil
 }
 
-// groupCommitter is a CacheSync that writes a group as one entry of its log. It calls settle once, with an outcome for each change.
-type groupCommitter interface {
-	CommitGroup(term Term, changes []logentry.Entry, settle func([]logentry.Outcome))
-}
-
 // serveGroup commits the changes of a request, and responds when all are settled.
 func serveGroup(ctx context.Context, r *cachesyncv1.CommitRequest, group []logentry.Entry, to CacheSync, out *answers) {
 	term, sequence := clusterproto.ToTerm(r.GetTerm()), r.GetSequence()
@@ -128,7 +123,7 @@ func serveGroup(ctx context.Context, r *cachesyncv1.CommitRequest, group []logen
 	for i := range group {
 		group[i].Op.More = r.GetMore() || i < len(group)-1
 	}
-	if committer, ok := to.(groupCommitter); ok {
+	if committer, ok := to.(logentry.GroupCommitter); ok {
 		committer.CommitGroup(term, group, respond)
 		return
 	}

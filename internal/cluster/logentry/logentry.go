@@ -26,6 +26,11 @@ type Outcome struct {
 	Err    error
 }
 
+// GroupCommitter is a mirror that writes the operations of a commit as one group. It calls settle once, with an outcome for each.
+type GroupCommitter interface {
+	CommitGroup(term cluster.Term, changes []Entry, settle func([]Outcome))
+}
+
 // Excerpt is a range of an operation's payload that is also in the payload which it replaces. Every replica has those bytes, so they need
 // not be sent or stored again. There is no excerpt if Length is 0.
 type Excerpt struct {

@@ -73,6 +73,8 @@ var (
 	_ contract.SetRecorder = (*mirror)(nil)
 	_ contract.FormatUser  = (*mirror)(nil)
 	_ contract.PeerLearner = (*mirror)(nil)
+
+	_ logentry.GroupCommitter = (*mirror)(nil)
 )
 
 func newMirror(log *slog.Logger) *mirror { return &mirror{log: log} }
@@ -290,7 +292,7 @@ func (m *mirror) Commit(_ context.Context, term contract.Term, op contract.Op, q
 	r.replicator.Commit(term, op, quiet, settle)
 }
 
-// CommitGroup is Commit for changes that become one entry of the log. Package contract calls it for a request with several.
+// CommitGroup implements logentry.GroupCommitter.
 func (m *mirror) CommitGroup(term contract.Term, changes []logentry.Entry, settle func([]logentry.Outcome)) {
 	r, err := m.current()
 	if err != nil {
