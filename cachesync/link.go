@@ -258,7 +258,8 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 		k.beginStreamLocked(answer.Position, nil)
 		k.r.reviewLocked(k.masterState)
 	}
-	k.stream.cancel, k.stream.out, k.stream.takesGroups = cancel, stream, answer.TakesGroups && k.r.groups
+	k.stream.cancel, k.stream.out = cancel, stream
+	k.stream.takesGroups = answer.TakesGroups && k.r.groups
 	k.r.mu.Unlock()
 
 	var receiving sync.WaitGroup
