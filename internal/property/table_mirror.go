@@ -7,8 +7,9 @@ func mirrorSection() Section {
 		Properties: []Property{
 			{
 				Key: "cachesync.enabled", Type: Choice, Choices: []string{"auto", "true", "false"}, Default: "auto", Users: []string{Host},
-				Help: "Whether there is a mirror: with auto, if the node has an election and `lib.dir` has the plugin cachesync, or lacks both failover and " +
-					"cachesync, so that the built-in ones run; with true, always, and the node refuses to start without an election.",
+				Help: "Whether there is a mirror.",
+				Note: "With auto, a node with an election has one if `lib.dir` has the plugin cachesync. If `lib.dir` has neither failover nor " +
+					"cachesync, the built-in mirror runs. With true, a node without an election refuses to start.",
 			},
 			{
 				Key: "cachesync.mode", Type: Choice, Choices: []string{"sync", "async"}, Default: "sync", Users: []string{CacheSync},
