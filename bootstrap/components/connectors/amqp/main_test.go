@@ -13,6 +13,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -69,16 +70,8 @@ func build(kind component.Kind, options string, env component.Env) (component.Co
 
 // mirrorHost is a Host with the state and the awaited ids of a cluster.
 type mirrorHost struct {
-	component.Standalone
-	state   string
+	bridgetest.StateHost
 	awaited sync.Map
-}
-
-func (h *mirrorHost) LoadState(context.Context) (string, error) { return h.state, nil }
-
-func (h *mirrorHost) SaveState(_ context.Context, state string) error {
-	h.state = state
-	return nil
 }
 
 func (h *mirrorHost) Awaits(id string) bool {

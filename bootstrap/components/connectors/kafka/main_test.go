@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/component/componenttest"
@@ -345,20 +346,7 @@ type node struct {
 	t    *testing.T
 	env  component.Env
 	log  logBuffer
-	host stateHost
-}
-
-// stateHost keeps the state of a consumer, as the mirror does.
-type stateHost struct {
-	component.Standalone
-	state string
-}
-
-func (h *stateHost) LoadState(context.Context) (string, error) { return h.state, nil }
-
-func (h *stateHost) SaveState(_ context.Context, state string) error {
-	h.state = state
-	return nil
+	host bridgetest.StateHost
 }
 
 func newNode(t *testing.T, allNodes bool) *node {

@@ -28,19 +28,6 @@ var (
 	withoutZone = flag.Bool("without-zone", false, "give that table a time without a zone")
 )
 
-// savedState is a host whose state outlasts a consumer.
-type savedState struct {
-	component.Standalone
-	text string
-}
-
-func (s *savedState) LoadState(context.Context) (string, error) { return s.text, nil }
-
-func (s *savedState) SaveState(_ context.Context, text string) error {
-	s.text = text
-	return nil
-}
-
 type positioned interface {
 	component.Consumer
 	component.Positioner
@@ -65,7 +52,7 @@ func buildFollower(t *testing.T, options ...string) follower {
 	return follower{positioned: built, t: t, scope: own.Process}
 }
 
-func follow(t *testing.T, state *savedState, options ...string) follower {
+func follow(t *testing.T, state *bridgetest.StateHost, options ...string) follower {
 	t.Helper()
 	f := buildFollower(t, options...)
 	must(t, f.Open(component.WithHost(t.Context(), state)))
@@ -198,7 +185,7 @@ func TestPositionWithLateCommits(t *testing.T) {
 				newest = row.At
 			}
 		}
-		state, options := &savedState{}, []string{s.readerOf(t, query, "account_view"), "table: account_view", "position: [at, id]", "overlap: 2s", "prefetch: 7"}
+		state, options := &bridgetest.StateHost{}, []string{s.readerOf(t, query, "account_view"), "table: account_view", "position: [at, id]", "overlap: 2s", "prefetch: 7"}
 		f := follow(t, state, options...)
 		f.until(func(p component.Position) bool { return p.Value != "" }, visit)
 		f.stop()
@@ -244,7 +231,7 @@ func TestPositionWaitsForATransactionWithALowerID(t *testing.T) {
 		_, err = tx.ExecContext(t.Context(), "insert into arrivals (n) values (1)")
 		must(t, err)
 		query("insert into arrivals (n) values (2), (-3)")
-		f := follow(t, &savedState{}, "url: "+s.url, "table: arrivals", "position: [id]", "where: n > 0 -- a comment")
+		f := follow(t, &bridgetest.StateHost{}, "url: "+s.url, "table: arrivals", "position: [id]", "where: n > 0 -- a comment")
 		f.expect(caughtUp, "2")
 		must(t, tx.Commit())
 		f.expect(caughtUp, "1")
@@ -293,7 +280,7 @@ func TestPositionUsesTheIndex(t *testing.T) {
 			fmt.Sprintf(s.choose("to_timestamp(%s)", "from_unixtime(%s)"), fmt.Sprintf("1700000000 + least(n, %d)", size/2)), s.numbers(size)))
 		query("create index big_at on big (at, id)")
 		query(s.choose("analyze big", "analyze table big"))
-		state, options := &savedState{}, []string{"url: " + s.url, "table: big", "position: [at, id]", "overlap: 1s", "timeout: 1m", "poll: 1s"}
+		state, options := &bridgetest.StateHost{}, []string{"url: " + s.url, "table: big", "position: [at, id]", "overlap: 1s", "timeout: 1m", "poll: 1s"}
 
 		before, heap, next, peak := s.rowsRead(t, query), liveHeap(), 0, int64(0)
 		f := follow(t, state, options...)
@@ -332,10 +319,10 @@ func TestPositionTypes(t *testing.T) {
 			query("drop table if exists typed")
 			query("create table typed (" + test.columns + ")")
 			s.ask(t, "insert into typed values "+test.values)
-			f := follow(t, &savedState{}, "url: "+s.url, "table: typed", "position: [a, b]", "prefetch: 1")
+			f := follow(t, &bridgetest.StateHost{}, "url: "+s.url, "table: typed", "position: [a, b]", "prefetch: 1")
 			f.expect(caughtUp, strings.Split(test.want, " ")...)
 		}
-		f := follow(t, &savedState{}, "url: "+s.url, "table: typed", "position: [a, b]", "start: 2025-10-26T02:10:00+01:00")
+		f := follow(t, &bridgetest.StateHost{}, "url: "+s.url, "table: typed", "position: [a, b]", "start: 2025-10-26T02:10:00+01:00")
 		f.expect(caughtUp, "2", "3")
 	})
 }
@@ -355,7 +342,7 @@ func TestPositionBeforeDaylightSavingTimeEnds(t *testing.T) {
 		}
 		insert(1, "-2 hours")
 		insert(2, "0")
-		f := follow(t, &savedState{}, "url: "+s.url+s.separator()+"timezone="+url.QueryEscape(zone), "table: shifts", "position: [at, id]", "overlap: 1s", "times: local")
+		f := follow(t, &bridgetest.StateHost{}, "url: "+s.url+s.separator()+"timezone="+url.QueryEscape(zone), "table: shifts", "position: [at, id]", "overlap: 1s", "times: local")
 		f.expect(func(p component.Position) bool { return p.Value != "" }, "1", "2")
 		insert(3, "40 minutes")
 		if order := query("select string_agg(id::text, ' ' order by at) from shifts"); order != "1 3 2" {
@@ -380,7 +367,7 @@ func TestPositionReportsRowsThatItCannotRead(t *testing.T) {
 			query("drop table if exists odd")
 			query("create table odd (id integer, at " + test[0] + ", noise double precision)")
 			s.ask(t, "insert into odd values (1, "+unusable+", 0), (2, '2026-01-01 00:00:00', 0)")
-			f := follow(t, &savedState{}, "url: "+s.url, "table: odd", "position: [at, id]", "compare: [id]")
+			f := follow(t, &bridgetest.StateHost{}, "url: "+s.url, "table: odd", "position: [at, id]", "compare: [id]")
 			f.expect(caughtUp, "2")
 			if reasons := fmt.Sprint(problem.Board(f.scope).Reasons()); !strings.Contains(reasons, "null or no real time") {
 				t.Errorf("with %s, health has %s", unusable, reasons)
@@ -400,7 +387,7 @@ func TestPositionFailsAnUnconvertibleRowAlone(t *testing.T) {
 		query("create table documents (id integer, content json)")
 		query("insert into documents values (1, '1'), (2, (repeat('[', 10001) || repeat(']', 10001))::json), (3, '3')")
 		var failed []bool
-		f := follow(t, &savedState{}, "url: "+s.url, "table: documents", "position: [id]")
+		f := follow(t, &bridgetest.StateHost{}, "url: "+s.url, "table: documents", "position: [id]")
 		f.until(caughtUp, func(d *component.Delivery) { failed = append(failed, component.IsContent(d.Fault)) })
 		if !slices.Equal(failed, []bool{false, true, false}) {
 			t.Errorf("the rows that failed: %v", failed)
@@ -481,7 +468,7 @@ func TestPositionWarnsOfSwappedColumns(t *testing.T) {
 }
 
 func TestPositionSurvivesANewPassword(t *testing.T) {
-	state := &savedState{}
+	state := &bridgetest.StateHost{}
 	ctx := component.WithHost(t.Context(), state)
 	must(t, buildFollower(t, "url: postgres://a:old@127.0.0.1/shop", "table: orders", "position: [id]").SetPosition(ctx, "7"))
 	for options, refused := range map[string]bool{

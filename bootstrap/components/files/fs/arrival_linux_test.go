@@ -1,7 +1,6 @@
 package fs_test
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -11,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -36,20 +36,8 @@ func TestOnlyARenamedFileIsCompleteAtOnce(t *testing.T) {
 	}
 }
 
-type stateHost struct {
-	component.Standalone
-	state string
-}
-
-func (h *stateHost) LoadState(context.Context) (string, error) { return h.state, nil }
-
-func (h *stateHost) SaveState(_ context.Context, state string) error {
-	h.state = state
-	return nil
-}
-
 func TestFolderWithAnotherPathOnEachNode(t *testing.T) {
-	dir, other, ctx := t.TempDir(), join(t.TempDir(), "share"), component.WithHost(within(t), &stateHost{})
+	dir, other, ctx := t.TempDir(), join(t.TempDir(), "share"), component.WithHost(within(t), &bridgetest.StateHost{})
 	must(t, os.Symlink(dir, other))
 	write(t, join(dir, "a"), "1")
 	ids := map[string]bool{}
