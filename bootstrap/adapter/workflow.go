@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
@@ -66,11 +67,24 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		w.Credentials, w.Policy.Public = worker.Inspect(b.factory, cfg, onErrors, &w.Policy)
 	}
 	w.Tracker, w.Tracer = b.tracker(cfg), b.options.Tracer
+	b.addMetadataUse(w)
 	b.addOrder(w)
 	b.addTables(w, onErrors)
 	b.addPrefetchers(w)
 	labelSteps(w)
 	return &workflow{Workflow: w, node: n, stateKeeper: cfg.KeepsState(b.traits, configsOf(handlers)...)}
+}
+
+// addMetadataUse tells each service that may split which metadata the steps after it use.
+func (b *builder) addMetadataUse(w *worker.Workflow) {
+	var used *payload.MetadataUse
+	used = used.With(b.factory.Inspect(w.Config.Producer))
+	for i, s := range slices.Backward(w.Policy.Services) {
+		if !s.PerPart {
+			w.Policy.Services[i].UsedLater = used
+		}
+		used = used.With(b.factory.Inspect(w.Config.Services[i].Spec))
+	}
 }
 
 // addTables sets what decides whether the lookups of a workflow may run ahead.

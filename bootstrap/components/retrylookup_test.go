@@ -105,6 +105,11 @@ const (
 	// The content of a part is a quantity, and its article is only in the metadata.
 	splitEqual   = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = 1"}`
 	splitUnequal = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = if this == \"b\" { 2 } else { 1 }"}`
+	// Two quantities of the first article.
+	splitShared      = `{mapping: "meta sku = this.0\nroot = [1, 2]"}, {unarchive: {format: json_array}}`
+	splitSharedEqual = `{mapping: "meta sku = this.0\nroot = [1, 1]"}, {unarchive: {format: json_array}}`
+	// By coincidence the content equals the article, except for c.
+	splitCoinciding = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = this.replace_all(\"c\", \"a\")"}`
 
 	sameArticles, shiftedArticles = `["a","b"]`, `["b","c"]`
 )
@@ -142,11 +147,21 @@ func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
 	}
 }
 
+func TestRetryKeepsPartsThatShareAnArticle(t *testing.T) {
+	w, h := startBooking(t, "{try: ["+listArticles+", "+splitShared+"]}", shiftedArticles, fromFolder)
+	w.drop(t, "order", "{}")
+	w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
+	h.expect(t, "a", "a")
+}
+
 func TestSenderRepeatsALookup(t *testing.T) {
 	const (
 		afterNow   = listArticles + ", " + addNow + ", " + splitEqual
 		equal      = "{try: [" + listArticles + ", " + splitEqual + "]}"
 		unequal    = "{try: [" + listArticles + ", " + splitUnequal + "]}"
+		shared     = "{try: [" + listArticles + ", " + splitShared + "]}"
+		twins      = "{try: [" + listArticles + ", " + splitSharedEqual + "]}"
+		coinciding = "{try: [" + listArticles + ", " + splitCoinciding + "]}"
 		inContent  = "{try: [" + listArticles + ", {unarchive: {format: json_array}}, {mapping: meta sku = this}]}"
 		nowFirst   = addNow + ", " + listArticles + ", " + splitEqual
 		inMetadata = "{branch: {processors: [" + listArticles + "], result_map: meta list = content().string()}}, " + addNow +
@@ -167,6 +182,14 @@ func TestSenderRepeatsALookup(t *testing.T) {
 		"unequal, shifted":       {steps: unequal, later: shiftedArticles, booked: "a b", warns: true},
 		"unequal, one other":     {steps: unequal, later: `["c"]`, booked: "a", warns: true},
 		"unequal, then equal":    {steps: unequal, later: `["c","d"]`, booked: "a d", warns: true},
+		"shared, same":           {steps: shared, later: sameArticles, booked: "a a"},
+		"shared, shifted":        {steps: shared, later: shiftedArticles, booked: "a b", warns: true},
+		"twins, same":            {steps: twins, later: sameArticles, booked: "a a"},
+		"twins, shifted":         {steps: twins, later: shiftedArticles, booked: "a b", warns: true},
+		"coinciding, same":       {steps: coinciding, later: sameArticles, booked: "a b"},
+		"coinciding, shifted":    {steps: coinciding, later: shiftedArticles, booked: "a b", warns: true},
+		"coinciding, one other":  {steps: coinciding, later: `["c"]`, booked: "a", warns: true},
+		"inherited header":       {steps: inContent + ", {mapping: meta seen = @Attempt}", later: shiftedArticles, booked: "a b c"},
 		"article in the content": {steps: inContent, later: shiftedArticles, booked: "a b c"},
 		"now before the lookup":  {steps: nowFirst, later: shiftedArticles, booked: "a c", warns: true},
 		"list in the metadata":   {steps: inMetadata, later: shiftedArticles, booked: "a c", warns: true},
@@ -181,6 +204,7 @@ func TestSenderRepeatsALookup(t *testing.T) {
 				must(t, err)
 				request.Close = true
 				request.Header.Set("Idempotency-Key", "1001")
+				request.Header.Set("Attempt", fmt.Sprint(attempt))
 				response, err := http.DefaultClient.Do(request)
 				must(t, err)
 				must(t, response.Body.Close())

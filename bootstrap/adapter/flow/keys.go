@@ -58,7 +58,11 @@ func (k keys) identity(route record.Route, index int) Identity {
 func (k keys) naming(route record.Route, services []Service) payload.Naming {
 	if k.scope.IsZero() || !slices.ContainsFunc(services, varies) {
 		last := len(services) - 1
-		return payload.Naming{ByContent: !k.scope.IsZero(), Labels: k.labels(&services[last]), Splits: route.Stations[last].Key == k.past.SplitAt}
+		naming := payload.Naming{ByContent: !k.scope.IsZero(), Labels: k.labels(&services[last]), Splits: route.Stations[last].Key == k.past.SplitAt}
+		if naming.Labels == payload.EntryLabels {
+			naming.UsedLater = services[last].UsedLater
+		}
+		return naming
 	}
 	basis := []string{k.scope.Edit}
 	for _, s := range services {

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Some parts are identified only by their order; see payload.Made.Numbered. If a repeated lookup changes that order, a part gets the key of
+// Some parts are identified only by their order; see payload.Ambiguity. If a repeated lookup changes that order, a part gets the key of
 // another one, and the receiver drops it. So once a receiver may have such parts, the message keeps them. If it has to start over, it fails
 // unless the lookup has the same result.
 
@@ -35,35 +35,27 @@ func (s serving) checkNumbering(made *payload.Made) error {
 	if !slices.ContainsFunc(passed, func(s Service) bool { return s.Affects }) {
 		return nil
 	}
-	s.checkUnnamed(made, station)
-	decided := s.numberedAt() >= 0 && !envelope.Numbering.Unnamed // the first split with numbered parts decides
-	if !numbered || decided {
-		return nil
-	}
-	numbering := record.Numbering{At: station, Lookup: s.keys.lookedUp}
-	if numbering.Contradicts(envelope.SentNumbering) {
-		return errOtherParts
-	}
-	unchanged := numbering.Lookup != 0 && numbering == envelope.SentNumbering && splitsComparedContent(passed)
-	if repeatsSplit && slices.ContainsFunc(passed, varies) && !unchanged { // a refusal would block every ordinary repeat
-		s.note(NoteMayRenumber, nil)
-	}
-	envelope.Numbering = numbering
-	return nil
-}
-
-// checkUnnamed records a split whose parts differ in metadata that their keys lack, so that the message keeps these parts too. If it has
-// started over and that metadata has changed, it continues with a warning: the value may be an article, or only the id of a request.
-func (s serving) checkUnnamed(made *payload.Made, station string) {
-	envelope := &s.payload.Envelope
-	numbering := record.Numbering{At: station, Unnamed: true, Lookup: made.Unnamed}
-	repeatsSplit := numbering.SameSplit(envelope.SentNumbering) && made.Parts > len(made.Failed)
-	if repeatsSplit && numbering != envelope.SentNumbering {
-		s.note(NoteMayRenumber, nil)
-	}
-	if made.Unnamed != 0 && s.numberedAt() < 0 {
+	sent := envelope.SentNumbering
+	// Other metadata gets only a warning: the value may be an article, or just the id of a request.
+	mayRenumber := sent.At == station && made.Parts > len(made.Failed) && made.Unnamed != sent.Metadata
+	recorded := s.numberedAt() >= 0
+	switch {
+	case numbered && (!recorded || envelope.Numbering.Unnamed): // the first split with numbered parts decides
+		numbering := record.Numbering{At: station, Lookup: s.keys.lookedUp, Metadata: made.Unnamed}
+		if numbering.Contradicts(sent) {
+			return errOtherParts
+		}
+		unchanged := numbering.Lookup != 0 && numbering == sent && splitsComparedContent(passed)
+		mayRenumber = mayRenumber || repeatsSplit && slices.ContainsFunc(passed, varies) && !unchanged // a refusal would block every ordinary repeat
 		envelope.Numbering = numbering
+	case made.IgnoresMetadata && (!recorded || made.Unnamed != 0 && !envelope.Numbering.IsAmbiguous()):
+		// Also without such metadata, because its values may occur in the content only by coincidence.
+		envelope.Numbering = record.Numbering{At: station, Unnamed: true, Metadata: made.Unnamed}
 	}
+	if mayRenumber {
+		s.note(NoteMayRenumber, nil)
+	}
+	return nil
 }
 
 // splitsComparedContent reports whether lookups can influence the last of these services only through the content in Numbering.Lookup.
@@ -79,7 +71,7 @@ func splitsComparedContent(passed []Service) bool {
 	return false
 }
 
-// numberedAt returns the index of the finished service that has numbered the parts after a lookup, or -1.
+// numberedAt returns the index of the finished service that Envelope.Numbering describes, or -1.
 func (m *Message) numberedAt() int {
 	if !m.keys.labelled {
 		return -1
@@ -87,8 +79,13 @@ func (m *Message) numberedAt() int {
 	return slices.IndexFunc(m.at.route.Stations[:m.at.next], func(s record.Station) bool { return s.Name == m.payload.Envelope.Numbering.At })
 }
 
-// mayHaveSentNumbered reports whether a receiver may have such parts.
+// mayHaveSentNumbered reports whether a receiver may have parts that their keys do not identify.
 func (m *Message) mayHaveSentNumbered() bool {
+	return m.payload.Envelope.Numbering.IsAmbiguous() && m.mayHaveSentSplit()
+}
+
+// mayHaveSentSplit reports whether a receiver may have parts that the service of numberedAt has made.
+func (m *Message) mayHaveSentSplit() bool {
 	split := m.numberedAt()
 	if split < 0 {
 		return false
@@ -101,7 +98,7 @@ func (m *Message) mayHaveSentNumbered() bool {
 func (m *Message) sentNumbering() record.Numbering {
 	current, earlier := m.payload.Envelope.Numbering, m.keys.past.SentNumbering
 	mayBeWeaker := current.Unnamed && earlier.At != "" // a warning must not replace a refusal
-	if m.mayHaveSentNumbered() && !mayBeWeaker {
+	if m.mayHaveSentSplit() && !mayBeWeaker {
 		return current
 	}
 	return earlier

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -66,6 +67,8 @@ type Service struct {
 	LabelsParts bool
 	// ReadsMetadata is set if its result may depend on metadata.
 	ReadsMetadata bool
+	// UsedLater is the metadata that the following steps use. It is nil for a PerPart service.
+	UsedLater *payload.MetadataUse
 	// Logic is the digest of ports.Inspection.Logic. Unlike Digest it changes with a mapping file, so it does not identify the service.
 	Logic string
 	// Checkpoint says that the standbys get its result before the next step begins.

@@ -12,10 +12,7 @@ import (
 type Made struct {
 	Parts int
 	Names []ports.PartName
-	// Numbered is set if parts that may differ have names that differ only by their order.
-	Numbered bool
-	// Unnamed is 0 unless new parts differ in metadata on which their names do not depend. It is then a digest of the parts with that metadata.
-	Unnamed ports.Digest
+	Ambiguity
 	// Failed are the parts that the service has failed, in order.
 	Failed []FailedPart
 }
@@ -76,14 +73,12 @@ func Process(batches []ports.Batch, merges bool, naming Naming, call func(b port
 	var d Draft
 	before := 0
 	for given, b := range batches {
-		names, metadata := NamesOf(b), naming.Labels.inheritedFrom(b)
+		names, metadata := NamesOf(b), naming.inheritedFrom(b)
 		made, err := call(b, names, before)
 		if err != nil {
 			return Draft{}, err
 		}
-		numbered, unnamed := nameParts(names, made, merges, naming, metadata)
-		d.Numbered = d.Numbered || numbered
-		d.Unnamed += unnamed
+		d.Ambiguity = d.combinedWith(nameParts(names, made, merges, naming, metadata))
 		for _, result := range made {
 			for _, f := range result.Failures() {
 				part := FailedPart{Number: d.Parts + f.Part + 1, Index: before + f.From, Merged: f.Merged, Err: f.Err}

@@ -24,11 +24,11 @@ const (
 
 var entryLabels = []string{"archive_filename", "archive_key"}
 
-// inherited has the metadata of the parts that a service is given, by their names. It is nil except for AllLabels.
+// inherited has the metadata of the parts that a service is given, by their names. It is nil unless the Naming needs it.
 type inherited map[ports.PartName]map[string]string
 
-func (l Labels) inheritedFrom(b ports.Batch) inherited {
-	if l != AllLabels {
+func (n Naming) inheritedFrom(b ports.Batch) inherited {
+	if n.Labels != AllLabels && n.UsedLater == nil {
 		return nil
 	}
 	before := inherited{}
@@ -55,7 +55,7 @@ func (l Labels) digests(made []ports.Batch, before inherited) (digests []ports.D
 			digest, metadata := b.Digest(i), metadataOf(b, i)
 			parent, hasParent := before[b.Name(i)]
 			for _, key := range slices.Sorted(maps.Keys(metadata)) {
-				if slices.Contains(entryLabels, key) || hasParent && parent[key] != metadata[key] {
+				if slices.Contains(entryLabels, key) || l == AllLabels && hasParent && parent[key] != metadata[key] {
 					digest = ports.DigestOf(digest.String(), key, metadata[key])
 				}
 			}

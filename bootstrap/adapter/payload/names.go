@@ -15,11 +15,27 @@ type Naming struct {
 	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
 	ByContent bool
 	Labels    Labels
+	// UsedLater is set only with EntryLabels; see Ambiguity.Unnamed.
+	UsedLater *MetadataUse
 	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
 	Splits bool
 	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
 	// everything that decides the numbers.
 	Basis string
+}
+
+// Ambiguity describes how another attempt could give the names of new parts to other parts.
+type Ambiguity struct {
+	// Numbered is set if parts that may differ have names that differ only by their order.
+	Numbered bool
+	// IgnoresMetadata is set if new parts were named with EntryLabels.
+	IgnoresMetadata bool
+	// Unnamed is a digest of the metadata that may identify such parts, although their names do not depend on it; 0 if there is none.
+	Unnamed ports.Digest
+}
+
+func (a Ambiguity) combinedWith(b Ambiguity) Ambiguity {
+	return Ambiguity{Numbered: a.Numbered || b.Numbered, IgnoresMetadata: a.IgnoresMetadata || b.IgnoresMetadata, Unnamed: a.Unnamed + b.Unnamed}
 }
 
 // NamesOf returns the name of each part.
@@ -50,16 +66,16 @@ func setNames(batches []ports.Batch, names []ports.PartName) {
 }
 
 // nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
-// A merged part is named after all given parts. The results are Made.Numbered and Made.Unnamed.
-func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) (numbered bool, unnamed ports.Digest) {
+// A merged part is named after all given parts.
+func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) (found Ambiguity) {
 	if rule == (Naming{}) {
-		return false, 0
+		return Ambiguity{}
 	}
 	names := NamesOf(made...)
 	merged := merges && len(names) < len(given)
 	splits := rule.Splits && slices.Equal(given, []ports.PartName{0})
 	if !merged && !splits && IsSubsequence(names, given) {
-		return false, 0
+		return Ambiguity{}
 	}
 	heirs, all := map[ports.PartName]int{}, record.Combine(given)
 	for i := range names {
@@ -73,7 +89,7 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Nam
 	if rule.ByContent && hasSiblings {
 		contents = rule.Labels.digests(made, before)
 		if rule.Labels == EntryLabels {
-			unnamed = digestOfUnnamed(made, names, contents)
+			found.IgnoresMetadata, found.Unnamed = true, digestOfUnnamed(made, names, contents, before, rule.UsedLater)
 		}
 	}
 	equal := map[[2]ports.Digest]int{} // equal parts are no duplicates, so they are numbered
@@ -86,11 +102,11 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Nam
 			kind[1] = contents[i]
 		}
 		equal[kind]++
-		numbered = numbered || equal[kind] > 1 && rule.Labels != AllLabels
+		found.Numbered = found.Numbered || equal[kind] > 1 && rule.Labels != AllLabels
 		names[i] = ports.DigestOf(rule.Basis, parent.String(), kind[1].String(), strconv.Itoa(equal[kind]))
 	}
 	setNames(made, names)
-	return numbered, unnamed
+	return found
 }
 
 // IsSubsequence reports whether removing names from all can leave some.

@@ -9,10 +9,13 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// digestOfUnnamed returns Made.Unnamed for parts with these parents and digests. It does not depend on their order.
-func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []ports.Digest) (sum ports.Digest) {
-	keys := keysThatDiffer(made, parents)
-	if len(keys) == 0 {
+// digestOfUnnamed returns Ambiguity.Unnamed for parts with these parents and digests. It does not depend on their order.
+//
+// A value in which siblings differ counts together with its part. A value that they share counts once, so that other parts alone change
+// nothing. It counts only if the service has set it and a later step uses it, because it may just be the id of a request.
+func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []ports.Digest, before inherited, used *MetadataUse) (sum ports.Digest) {
+	differing, shared := keysThatDiffer(made, parents), map[ports.Digest]bool{}
+	if len(differing) == 0 && used == nil {
 		return 0
 	}
 	n := 0
@@ -20,12 +23,20 @@ func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []por
 		for i := range b.Parts() {
 			part := b.Part(i)
 			for key, value := range part.Metadata() {
-				if keys[key] && value != "" && !isNamedBy(part, value) {
+				mayIdentify := differing[key] || used.includes(key) && value != before[b.Name(i)][key]
+				switch {
+				case !mayIdentify || value == "" || isNamedBy(part, value):
+				case differing[key]:
 					sum += ports.DigestOf(parents[n].String(), digests[n].String(), key, value)
+				default:
+					shared[ports.DigestOf(parents[n].String(), key, value)] = true
 				}
 			}
 			n++
 		}
+	}
+	for digest := range shared {
+		sum += digest
 	}
 	return sum
 }

@@ -105,16 +105,20 @@ type Past struct {
 	SentNumbering Numbering `json:"sentNumbering,omitzero"`
 }
 
-// Numbering describes a split after a lookup, whose parts are identified only by their order.
+// Numbering describes a split after a lookup, whose parts may get other keys, or each other's, in another attempt.
 type Numbering struct {
 	// At is the Station.Name of the splitting service.
 	At string `json:"at"`
 	// Lookup is the fingerprint of the result that has decided the order, or 0 if that cannot be compared.
 	Lookup ports.Digest `json:"lookup,omitempty"`
-	// Unnamed is set if the parts have unequal content, but also differ in metadata that their keys lack. Lookup is then
-	// payload.Made.Unnamed.
+	// Unnamed is set if the parts have unequal content, so that only their Metadata can make them ambiguous.
 	Unnamed bool `json:"unnamed,omitempty"`
+	// Metadata is payload.Ambiguity.Unnamed.
+	Metadata ports.Digest `json:"metadata,omitempty"`
 }
+
+// IsAmbiguous reports whether the keys of the parts are known not to identify them.
+func (n Numbering) IsAmbiguous() bool { return n.At != "" && (!n.Unnamed || n.Metadata != 0) }
 
 // SameSplit reports whether both describe one service in the same way, so that their Lookup can be compared.
 func (n Numbering) SameSplit(other Numbering) bool {
