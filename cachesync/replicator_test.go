@@ -283,14 +283,20 @@ func TestWatchWakesUp(t *testing.T) {
 
 // logBuffer collects the lines of all nodes.
 type logBuffer struct {
-	mu sync.Mutex
-	bytes.Buffer
+	mu   sync.Mutex // guards text
+	text bytes.Buffer
 }
 
 func (b *logBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.Buffer.Write(p)
+	return b.text.Write(p)
+}
+
+func (b *logBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }
 
 func (b *logBuffer) logger(id string) *slog.Logger {
