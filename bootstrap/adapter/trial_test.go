@@ -443,3 +443,20 @@ func TestComponentThatWaitsIsNotOnTrial(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheFirstSuspectsGetAWarning(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.shared = true
+		var entries []ports.Entry
+		for _, id := range strings.Fields("a b c d e") {
+			entries = append(entries, taken(3, id, cluster.EntryProducing, "same"))
+		}
+		a := w.start(t, workflowText("services: [{id: same, do: x}]"), entries...)
+		time.Sleep(time.Minute)
+		const warning = `WARN msg="a message is tried alone, as it may be what has ended the masters before" workflow=w message-id=`
+		if !slices.Contains(w.calls(), "mirror done e") || !strings.Contains(w.logged(), warning+"a") || strings.Contains(w.logged(), warning+"e") {
+			t.Errorf("%q\n%s", w.calls(), w.logged())
+		}
+		stop(t, a)
+	})
+}

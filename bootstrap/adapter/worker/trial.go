@@ -83,11 +83,13 @@ func (w *worker) beginTrial(t *task, step string) (end func()) {
 	case <-w.ctx.Done():
 	}
 	timer := time.AfterFunc(maxTrialTurn, leave)
-	l.Workflow.Log.Warn("a message is tried alone, as it may be what has ended the masters before", "message-id", id, "step", step)
+	log := l.Workflow.Log.Warn
 	text := fmt.Sprintf("one master after the other has ended while it had this message, the last one in step %s: %s", step, flow.PoisonReason)
 	if t.provisional {
 		text = flow.ProvisionalTrial + text
+		log = l.Workflow.Log.Debug // there can be thousands, and the next master warns if one of them crashes this node
 	}
+	log("a message is tried alone, as it may be what has ended the masters before", "message-id", id, "step", step)
 	unmark := l.markWhileWorking(id, text, func() bool {
 		retry := t.progress.retry.Load()
 		return retry != nil && time.Until(retry.next) > 2*trialPoll || producer != nil && producer.Nested == nil && producer.Unconnected() != nil
