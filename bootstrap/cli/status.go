@@ -398,7 +398,7 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 		return err
 	}
 	for _, f := range workflows {
-		if text := accountText(f.GetAccount()); text != "" {
+		if text := accountText(f); text != "" {
 			fmt.Fprintf(w, "%s/%s in parts: %s\n", f.Channel, f.Id, text)
 		}
 		if f.Position != nil {
@@ -429,8 +429,10 @@ func workflowTone(title, value string) tone {
 }
 
 // accountText formats a workflow's account of parts as an equation. It returns "" if that adds nothing to the workflow table.
-func accountText(a *controlv1.Account) string {
-	if a.GetReceived()+a.GetAdded() == a.GetProduced()+a.GetInFlight() && a.GetAdded() == 0 {
+func accountText(f *controlv1.WorkflowStatus) string {
+	a := f.GetAccount()
+	othersWait := a.GetInFlight() > f.GetInFlight()+f.GetHeld()
+	if a.GetReceived() == a.GetProduced()+a.GetInFlight() && a.GetAdded() == 0 && !othersWait {
 		return ""
 	}
 	sum := func(terms ...any) string {
