@@ -70,6 +70,10 @@ type warehouse struct {
 func (h *warehouse) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if r.URL.Path == "/shops" {
+		fmt.Fprint(w, "[7, 8]")
+		return
+	}
 	if r.Method == http.MethodGet {
 		h.lists++
 		w.Header().Set("Request", fmt.Sprint(h.lists))
@@ -147,11 +151,15 @@ func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
 	}
 }
 
-func TestRetryKeepsPartsThatShareAnArticle(t *testing.T) {
+// A value that all parts share may be a token, so the retry has to look it up again.
+func TestRetryWarnsOfAnotherSharedValue(t *testing.T) {
 	w, h := startBooking(t, "{try: ["+listArticles+", "+splitShared+"]}", shiftedArticles, fromFolder)
 	w.drop(t, "order", "{}")
 	w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
-	h.expect(t, "a", "a")
+	h.expect(t, "a", "b")
+	if !strings.Contains(w.log.String(), "was split again") {
+		t.Errorf("no warning:\n%s", w.log.String())
+	}
 }
 
 func TestSenderRepeatsALookup(t *testing.T) {
@@ -163,6 +171,9 @@ func TestSenderRepeatsALookup(t *testing.T) {
 		twins      = "{try: [" + listArticles + ", " + splitSharedEqual + "]}"
 		coinciding = "{try: [" + listArticles + ", " + splitCoinciding + "]}"
 		inContent  = "{try: [" + listArticles + ", {unarchive: {format: json_array}}, {mapping: meta sku = this}]}"
+		// An earlier split gives its parts a constant value, and one of them goes on.
+		byShop = `{try: [{http: {url: "URL/shops", verb: GET}}, {mapping: 'meta shop = "s"'}, {unarchive: {format: json_array}}]}, ` +
+			`{mapping: 'root = if this == 8 { deleted() } else { @shop }'}, `
 		nowFirst   = addNow + ", " + listArticles + ", " + splitEqual
 		inMetadata = "{branch: {processors: [" + listArticles + "], result_map: meta list = content().string()}}, " + addNow +
 			", {mapping: root = @list}, " + splitEqual
@@ -189,6 +200,7 @@ func TestSenderRepeatsALookup(t *testing.T) {
 		"coinciding, same":       {steps: coinciding, later: sameArticles, booked: "a b"},
 		"coinciding, shifted":    {steps: coinciding, later: shiftedArticles, booked: "a b", warns: true},
 		"coinciding, one other":  {steps: coinciding, later: `["c"]`, booked: "a", warns: true},
+		"second split":           {steps: byShop + unequal, later: shiftedArticles, booked: "a b", warns: true},
 		"inherited header":       {steps: inContent + ", {mapping: meta seen = @Attempt}", later: shiftedArticles, booked: "a b c"},
 		"article in the content": {steps: inContent, later: shiftedArticles, booked: "a b c"},
 		"now before the lookup":  {steps: nowFirst, later: shiftedArticles, booked: "a c", warns: true},

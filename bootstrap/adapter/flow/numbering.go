@@ -48,7 +48,7 @@ func (s serving) checkNumbering(made *payload.Made) error {
 		unchanged := numbering.Lookup != 0 && numbering == sent && splitsComparedContent(passed)
 		mayRenumber = mayRenumber || repeatsSplit && slices.ContainsFunc(passed, varies) && !unchanged // a refusal would block every ordinary repeat
 		envelope.Numbering = numbering
-	case made.IgnoresMetadata && (!recorded || made.Unnamed != 0 && !envelope.Numbering.IsAmbiguous()):
+	case made.IgnoresMetadata && (!recorded || made.Unnamed.Differing != 0 && !envelope.Numbering.IsAmbiguous()):
 		// Also without such metadata, because its values may occur in the content only by coincidence.
 		envelope.Numbering = record.Numbering{At: station, Unnamed: true, Metadata: made.Unnamed}
 	}

@@ -15,7 +15,7 @@ type Naming struct {
 	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
 	ByContent bool
 	Labels    Labels
-	// UsedLater is set only with EntryLabels; see Ambiguity.Unnamed.
+	// UsedLater is set only with EntryLabels; see record.UnnamedMetadata.
 	UsedLater *MetadataUse
 	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
 	Splits bool
@@ -30,12 +30,15 @@ type Ambiguity struct {
 	Numbered bool
 	// IgnoresMetadata is set if new parts were named with EntryLabels.
 	IgnoresMetadata bool
-	// Unnamed is a digest of the metadata that may identify such parts, although their names do not depend on it; 0 if there is none.
-	Unnamed ports.Digest
+	Unnamed         record.UnnamedMetadata
 }
 
 func (a Ambiguity) combinedWith(b Ambiguity) Ambiguity {
-	return Ambiguity{Numbered: a.Numbered || b.Numbered, IgnoresMetadata: a.IgnoresMetadata || b.IgnoresMetadata, Unnamed: a.Unnamed + b.Unnamed}
+	a.Numbered = a.Numbered || b.Numbered
+	a.IgnoresMetadata = a.IgnoresMetadata || b.IgnoresMetadata
+	a.Unnamed.Differing += b.Unnamed.Differing
+	a.Unnamed.Shared += b.Unnamed.Shared
+	return a
 }
 
 // NamesOf returns the name of each part.

@@ -7,16 +7,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // digestOfUnnamed returns Ambiguity.Unnamed for parts with these parents and digests. It does not depend on their order.
-//
-// A value in which siblings differ counts together with its part. A value that they share counts once, so that other parts alone change
-// nothing. It counts only if the service has set it and a later step uses it, because it may just be the id of a request.
-func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []ports.Digest, before inherited, used *MetadataUse) (sum ports.Digest) {
+func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []ports.Digest, before inherited, used *MetadataUse) (sum record.UnnamedMetadata) {
 	differing, shared := keysThatDiffer(made, parents), map[ports.Digest]bool{}
 	if len(differing) == 0 && used == nil {
-		return 0
+		return sum
 	}
 	n := 0
 	for _, b := range made {
@@ -27,7 +25,7 @@ func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []por
 				switch {
 				case !mayIdentify || value == "" || isNamedBy(part, value):
 				case differing[key]:
-					sum += ports.DigestOf(parents[n].String(), digests[n].String(), key, value)
+					sum.Differing += ports.DigestOf(parents[n].String(), digests[n].String(), key, value)
 				default:
 					shared[ports.DigestOf(parents[n].String(), key, value)] = true
 				}
@@ -36,7 +34,7 @@ func digestOfUnnamed(made []ports.Batch, parents []ports.PartName, digests []por
 		}
 	}
 	for digest := range shared {
-		sum += digest
+		sum.Shared += digest
 	}
 	return sum
 }

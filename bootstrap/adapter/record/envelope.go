@@ -112,13 +112,22 @@ type Numbering struct {
 	// Lookup is the fingerprint of the result that has decided the order, or 0 if that cannot be compared.
 	Lookup ports.Digest `json:"lookup,omitempty"`
 	// Unnamed is set if the parts have unequal content, so that only their Metadata can make them ambiguous.
-	Unnamed bool `json:"unnamed,omitempty"`
-	// Metadata is payload.Ambiguity.Unnamed.
-	Metadata ports.Digest `json:"metadata,omitempty"`
+	Unnamed  bool            `json:"unnamed,omitempty"`
+	Metadata UnnamedMetadata `json:"metadata,omitzero"`
+}
+
+// UnnamedMetadata has digests of the metadata that may identify the parts of a split, although their keys do not depend on it. A digest is
+// 0 if there is no such value.
+type UnnamedMetadata struct {
+	// Differing covers the values in which the parts differ, each together with its part.
+	Differing ports.Digest `json:"differing,omitempty"`
+	// Shared covers the values that the splitting service has given to all parts, and that a later step uses. They are no reason to keep
+	// the parts, because one may be a token that a retry has to renew.
+	Shared ports.Digest `json:"shared,omitempty"`
 }
 
 // IsAmbiguous reports whether the keys of the parts are known not to identify them.
-func (n Numbering) IsAmbiguous() bool { return n.At != "" && (!n.Unnamed || n.Metadata != 0) }
+func (n Numbering) IsAmbiguous() bool { return n.At != "" && (!n.Unnamed || n.Metadata.Differing != 0) }
 
 // SameSplit reports whether both describe one service in the same way, so that their Lookup can be compared.
 func (n Numbering) SameSplit(other Numbering) bool {
