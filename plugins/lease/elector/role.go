@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/plugins/lease"
 )
@@ -61,9 +62,18 @@ func (c *campaign) logRoleLocked(before uint64, s lease.State) {
 		return
 	}
 	c.log.Info("Promoted to Master node", "role", "master", "term", c.termOf(s.Term).String(), "cause", s.Takeover.Cause)
-	if c.mayLackLocked() && s.Takeover.After != 0 && s.Takeover.AfterNode != c.node {
+	followsAnother := s.Takeover.After != 0 && s.Takeover.AfterNode != c.node
+	if followsAnother && c.mayLackLocked() && !c.continuesRestoreLocked(s.Takeover) {
 		c.log.Warn("this node leads although its mirror was not in sync: messages in flight may be missing", "term", s.Term, "after", s.Takeover.AfterNode)
 	}
+}
+
+// continuesRestoreLocked reports whether the last master resigned to begin the generation of a restore, so that it wrote no mirror. Such a
+// node reports the first number of that generation as the term of its mirror. The masters that work have higher terms.
+func (c *campaign) continuesRestoreLocked(t lease.Takeover) bool {
+	reported := c.peers[t.AfterNode].Mirror.Term.Number
+	g := generation.Of(reported)
+	return g.Cause() == generation.Restored && reported == g.FirstTerm() && t.After < reported
 }
 
 func roleOf(s lease.State) contract.Role {
