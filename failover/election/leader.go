@@ -128,10 +128,20 @@ func (m *Machine) newer(next, current *leader) bool {
 func (m *Machine) noteSecondHand() {
 	l := &m.leader
 	followsByHostOnly := l.term.Node != m.cfg.ID && m.now-max(l.direct, l.since, m.cfg.Start) >= m.patience(l.term.Node)
-	if followsByHostOnly && !l.secondHand {
-		m.report(SecondHand, l.term.Node, "only other nodes report the master: its datagrams do not arrive here")
+	if !followsByHostOnly {
+		l.secondHand = false
+		return
 	}
-	l.secondHand = followsByHostOnly
+	m.reportLostHeartbeats(SecondHand, "only other nodes report the master: its datagrams do not arrive here")
+}
+
+// reportLostHeartbeats makes one report, of either kind, while the master's heartbeats do not arrive. A stalled process receives nothing, so
+// the detection time starts again after a stall.
+func (m *Machine) reportLostHeartbeats(kind ReportKind, text string) {
+	if l := &m.leader; !l.secondHand && m.now >= m.stallEnd+m.patience(l.term.Node) {
+		l.secondHand = true
+		m.report(kind, l.term.Node, "%s", text)
+	}
 }
 
 // noteEndOfTerm records a master's announcement that its term has ended.

@@ -120,8 +120,7 @@ func (m *Machine) peerLives(e PeerLives) {
 	if !m.role.is(Standby) {
 		m.becomeStandby(leads(l.term))
 	}
-	if m.followsByHostOnly() && !l.secondHand {
-		l.secondHand = true // The Deaf report replaces the SecondHand report.
-		m.report(Deaf, l.term.Node, "%s", hostOnlyText)
+	if m.followsByHostOnly() {
+		m.reportLostHeartbeats(Deaf, hostOnlyText)
 	}
 }

@@ -93,6 +93,7 @@ type Machine struct {
 	cfg      Config
 	settings Settings      // as they are sent to the other nodes
 	now      time.Duration // the time of the last event
+	stallEnd time.Duration // when this process last continued after a stall, or never
 	out      []Action      // the actions of the current event
 	sequence uint64        // counts the messages sent
 
@@ -141,7 +142,7 @@ const never = quorum.Never
 // New returns a machine that is starting. The first Tick is due at once.
 func New(cfg Config) *Machine {
 	m := &Machine{
-		cfg: cfg, now: cfg.Start, highest: cfg.Term, saved: cfg.Term, vote: cfg.Vote, pause: cfg.Pause,
+		cfg: cfg, now: cfg.Start, stallEnd: never, highest: cfg.Term, saved: cfg.Term, vote: cfg.Vote, pause: cfg.Pause,
 		role:       newRoleState(cfg.Start),
 		self:       newIdentity(cfg),
 		host:       ownHost{at: never, patience: cfg.HostSilence()},
@@ -311,6 +312,7 @@ func (m *Machine) advance(at time.Duration) {
 	if gap <= m.cfg.Delay*3/2 {
 		return
 	}
+	m.stallEnd = at
 	m.report(Stalled, "", "this process did not run for %v: it listens for %v before it decides anything", gap.Round(time.Millisecond), m.cfg.Delay)
 	m.turn.notBefore = max(m.turn.notBefore, at+m.cfg.Delay)
 	m.turn.from, m.turn.staleUntil = never, at+m.cfg.Window()/2
