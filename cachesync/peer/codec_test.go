@@ -246,3 +246,14 @@ func FuzzReplicateRequest(f *testing.F) {
 func plainDial(address string) (*grpc.ClientConn, error) {
 	return dial(address, insecure.NewCredentials())
 }
+
+func TestRestartedPeerIsNoDuplicate(t *testing.T) {
+	d, now := newDirectory(plainDial), time.Now()
+	d.remotes["a"] = &remote{id: "a", boot: "old", address: "127.0.0.1:1", heard: now, ready: true}
+	for address, isDuplicate := range map[string]bool{"127.0.0.1:1": false, "127.0.0.1:2": true} {
+		err := d.heard(t.Context(), &mirrorv1.Announcement{NodeId: "a", BootId: "new", Address: address}, time.Time{}, now, time.Minute)
+		if (err != nil) != isDuplicate {
+			t.Errorf("at %s: %v", address, err)
+		}
+	}
+}

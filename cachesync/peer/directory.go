@@ -133,6 +133,9 @@ func (d *directory) heard(ctx context.Context, a *mirrorv1.Announcement, asked, 
 		}
 		return nil
 	case r != nil && r.boot != a.BootId && r.ready && now.Sub(r.heard) < stale:
+		if r.address == a.Address { // the node has restarted, and the connection has reached its new process before this announcement
+			return nil
+		}
 		return dropf(dropDuplicate, "node id %s is used at %s and at %s: give one of them another node.id", a.NodeId, r.address, a.Address)
 	case r == nil && len(d.remotes) >= maxPeers:
 		return dropf(dropCrowd, "node %s is one too many: %d peers are known", a.NodeId, maxPeers)
