@@ -317,3 +317,16 @@ func TestStopWithReplaysInAWindow(t *testing.T) {
 		})
 	}
 }
+
+func TestHealthCountsTheWindow(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.plan(toProducer+" a as a", errUnconnected)
+		w.source().put("a", "b", "c")
+		a := w.startWindowed(t, w.factory, nil, nil)
+		time.Sleep(time.Minute)
+		if got := adapter.Measure(a, nil)[0].InFlight; got != 3 {
+			t.Errorf("%d messages in flight, want 3", got)
+		}
+		stop(t, a)
+	})
+}

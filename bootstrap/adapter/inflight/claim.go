@@ -19,6 +19,8 @@ type Claim struct {
 	interrupt func()
 	// hasTurn is set if the message may run in its line. It is guarded likewise.
 	hasTurn bool
+	// readAheadBy is the id of the workflow that has read the message ahead, or nil.
+	readAheadBy atomic.Pointer[string]
 
 	drop          atomic.Pointer[Drop]
 	fail          atomic.Pointer[FailOrder]
@@ -90,6 +92,25 @@ func (c *Claim) Release() {
 		}
 		r.claim = nil
 	})
+}
+
+// ReadAhead records that the message is in the window of a workflow. The id must not change.
+func (c *Claim) ReadAhead(workflow *string) { c.readAheadBy.Store(workflow) }
+
+// CountReadAhead returns, by workflow, the number of new messages that no worker has taken yet. Table.Each does not show their workflow.
+func (t *Table) CountReadAhead() map[string]int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	counts := map[string]int64{}
+	for _, r := range t.rows {
+		if r.claim == nil || r.claim.owner != nil || r.waiting != nil {
+			continue
+		}
+		if workflow := r.claim.readAheadBy.Load(); workflow != nil {
+			counts[*workflow]++
+		}
+	}
+	return counts
 }
 
 // Carry records which worker has the message, and how a drop interrupts the work on it. owner is nil while the message waits for a worker.
