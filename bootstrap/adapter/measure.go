@@ -61,9 +61,9 @@ func (a *Adapter) measureAll() []health.Workflow {
 			countMessage(workflow, &p, now)
 		}
 	})
-	readAhead := r.Table.CountReadAhead() // after Each, so that a message that a worker takes meanwhile does not count twice
+	queued := r.Table.CountQueued() // after Each, so that a message that a worker takes meanwhile does not count twice
 	for i := range all {
-		all[i].InFlight += readAhead[all[i].ID]
+		all[i].InFlight += queued[all[i].ID]
 	}
 	return all
 }

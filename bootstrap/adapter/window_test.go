@@ -318,15 +318,24 @@ func TestStopWithReplaysInAWindow(t *testing.T) {
 	}
 }
 
-func TestHealthCountsTheWindow(t *testing.T) {
-	scenario(t, func(t *testing.T, w *world) {
-		w.plan(toProducer+" a as a", errUnconnected)
-		w.source().put("a", "b", "c")
-		a := w.startWindowed(t, w.factory, nil, nil)
-		time.Sleep(time.Minute)
-		if got := adapter.Measure(a, nil)[0].InFlight; got != 3 {
-			t.Errorf("%d messages in flight, want 3", got)
-		}
-		stop(t, a)
-	})
+func TestHealthCountsMessagesThatWaitForAWorker(t *testing.T) {
+	for _, replayed := range []bool{false, true} {
+		scenario(t, func(t *testing.T, w *world) {
+			w.plan(toProducer+" a as a", errUnconnected)
+			var left []ports.Entry
+			for _, id := range []string{"a", "b", "c"} {
+				if replayed {
+					left = append(left, taken(1, id, cluster.EntryReceived, ""))
+				} else {
+					w.source().put(id)
+				}
+			}
+			a := w.startWindowed(t, w.factory, nil, left)
+			time.Sleep(time.Minute)
+			if got := adapter.Measure(a, nil)[0].InFlight; got != 3 {
+				t.Errorf("replayed=%t: %d messages in flight, want 3: %q", replayed, got, w.calls())
+			}
+			stop(t, a)
+		})
+	}
 }

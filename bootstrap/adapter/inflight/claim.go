@@ -19,8 +19,8 @@ type Claim struct {
 	interrupt func()
 	// hasTurn is set if the message may run in its line. It is guarded likewise.
 	hasTurn bool
-	// readAheadBy is the id of the workflow that has read the message ahead, or nil.
-	readAheadBy atomic.Pointer[string]
+	// queuedIn is the id of the workflow that has queued the message for its workers, or nil.
+	queuedIn atomic.Pointer[string]
 
 	drop          atomic.Pointer[Drop]
 	fail          atomic.Pointer[FailOrder]
@@ -94,11 +94,11 @@ func (c *Claim) Release() {
 	})
 }
 
-// ReadAhead records that the message is in the window of a workflow. The id must not change.
-func (c *Claim) ReadAhead(workflow *string) { c.readAheadBy.Store(workflow) }
+// Queue records that the message waits for a worker of a workflow. The id must not change.
+func (c *Claim) Queue(workflow *string) { c.queuedIn.Store(workflow) }
 
-// CountReadAhead returns, by workflow, the number of new messages that no worker has taken yet. Table.Each does not show their workflow.
-func (t *Table) CountReadAhead() map[string]int64 {
+// CountQueued returns, by workflow, the number of queued messages that no worker has taken yet. Table.Each does not show their workflow.
+func (t *Table) CountQueued() map[string]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	counts := map[string]int64{}
@@ -106,7 +106,7 @@ func (t *Table) CountReadAhead() map[string]int64 {
 		if r.claim == nil || r.claim.owner != nil || r.waiting != nil {
 			continue
 		}
-		if workflow := r.claim.readAheadBy.Load(); workflow != nil {
+		if workflow := r.claim.queuedIn.Load(); workflow != nil {
 			counts[*workflow]++
 		}
 	}

@@ -201,7 +201,7 @@ func (f *feeder) readAhead(t *task, place *place, resumes bool) bool {
 		l.queue.leave(t)
 		return false
 	}
-	t.claim.ReadAhead(&l.Workflow.Config.ID)
+	t.claim.Queue(&l.Workflow.Config.ID)
 	if t.delivery != nil && l.term.Table.Get(t.id).Status == flow.NotWaiting && l.ctx.Err() == nil && t.begin() {
 		t.advance() // as far as the request for its reception
 	}

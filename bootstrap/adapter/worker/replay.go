@@ -37,6 +37,7 @@ type Retry struct {
 func (l *Loop) replay(replays []Replay, handOut func(context.Context, *task) bool) bool {
 	tasks := make([]*task, len(replays))
 	for i, r := range replays {
+		r.Claim.Queue(&l.Workflow.Config.ID)
 		tasks[i] = l.replayTask(r)
 		tasks[i].enqueue()
 	}
