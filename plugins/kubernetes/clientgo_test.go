@@ -54,6 +54,13 @@ func TestClientGo(t *testing.T) {
 		}
 		return nil
 	})
+	// Until it has read the response to its claim, the scheduler does not know that it leads, and would not end when it loses the lease.
+	within(t, "the scheduler renews the lease", func() error {
+		if spec := leaseOf(t, admin).Spec; !spec.RenewTime.After(spec.AcquireTime.Time) {
+			return errors.New("it has only acquired it")
+		}
+		return nil
+	})
 
 	scheduler.Freeze()
 	before := leaseOf(t, admin).Spec
