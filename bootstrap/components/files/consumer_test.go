@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -177,7 +178,7 @@ func TestKeptFilesAreRemembered(t *testing.T) {
 		for i := range count {
 			s.put(fmt.Sprint("in/", i), "x")
 		}
-		shared, first, second := &mirror{}, t.TempDir(), t.TempDir()
+		shared, first, second := &bridgetest.StateHost{}, t.TempDir(), t.TempDir()
 		run := func(host component.Host, stateDir string, want int) {
 			t.Helper()
 			ctx := component.WithHost(t.Context(), host)
@@ -192,7 +193,9 @@ func TestKeptFilesAreRemembered(t *testing.T) {
 			}
 		}
 		run(shared, first, count)
-		if size := len(shared.state); size > 35*count { // three hashes and a day, in Base64
+		state, err := shared.LoadState(t.Context())
+		must(t, err)
+		if size := len(state); size > 35*count { // three hashes and a day, in Base64
 			t.Errorf("the state has %d bytes", size)
 		}
 		s.put("in/7", "changed")
@@ -271,7 +274,7 @@ func TestStreamOfAChangedFileFails(t *testing.T) {
 
 func TestRecordThatFails(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
-		ctx := component.WithHost(t.Context(), &mirror{})
+		ctx := component.WithHost(t.Context(), &bridgetest.StateHost{})
 		start := func() *files.Consumer {
 			return open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "records: lines")
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -59,7 +60,7 @@ type cluster struct {
 	scenario
 	server *server
 	seed   uint64
-	mirror mirror
+	mirror bridgetest.StateHost
 	// done has the ids of finished messages, tried those that may have been produced, and keys the key of each content.
 	done, tried, keys sync.Map
 
@@ -139,7 +140,7 @@ func (c *cluster) fetch() {
 
 // node is a Host that can crash.
 type node struct {
-	*mirror
+	*bridgetest.StateHost
 	inject func(op, name string) fault
 }
 
@@ -147,7 +148,7 @@ func (n node) SaveState(ctx context.Context, state string) error {
 	if n.inject("save", "") != noFault {
 		return errConnection
 	}
-	return n.mirror.SaveState(ctx, state)
+	return n.StateHost.SaveState(ctx, state)
 }
 
 // lead runs a master until it crashes or has nothing to do.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -48,7 +49,7 @@ func TestKeptFileChanges(t *testing.T) {
 		}
 		for _, takeovers := range []bool{false, true} {
 			onEach(t, func(t *testing.T, s *server) {
-				ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}
+				ctx, ids := component.WithHost(t.Context(), &bridgetest.StateHost{}), map[string]bool{}
 				consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "after: keep, "+options)
 				for _, step := range slices.Collect(slices.Chunk(steps, 2)) {
 					s.put("in/today", step[0])
@@ -73,7 +74,7 @@ func TestKeptFileIsRotated(t *testing.T) {
 		{"other", "a\nc\n", "", "a c"},
 	} {
 		onEach(t, func(t *testing.T, s *server) {
-			ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}
+			ctx, ids := component.WithHost(t.Context(), &bridgetest.StateHost{}), map[string]bool{}
 			consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "after: keep, records: lines")
 			s.put("in/g", "a\nb\n")
 			drain(t, consumer, ids)
@@ -92,7 +93,7 @@ func TestKeptFileIsRotated(t *testing.T) {
 
 func TestKeptFileIsRenamed(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
-		ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}
+		ctx, ids := component.WithHost(t.Context(), &bridgetest.StateHost{}), map[string]bool{}
 		for _, step := range []struct{ remove, name, content, want string }{
 			{"", "a", "1", "1"}, {"", "equal", "1", "1"}, {"a", "renamed", "1", "1*"},
 			{"", "b", "2", "2"}, {"", "b", "33", "33*"}, {"", "b.1", "2", "2*"},
@@ -110,7 +111,7 @@ func TestKeptFileIsRenamed(t *testing.T) {
 
 func TestFileGrowsDuringATakeover(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
-		ctx := component.WithHost(t.Context(), &mirror{})
+		ctx := component.WithHost(t.Context(), &bridgetest.StateHost{})
 		consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "records: lines")
 		s.put("in/a", "1\n2\n")
 		first := expect(t, consumer, "1")
@@ -133,7 +134,7 @@ func TestFileGrowsDuringATakeover(t *testing.T) {
 
 func TestOtherContentWithTheSameNameSizeAndTime(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
-		ctx, ids, modified := component.WithHost(t.Context(), &mirror{}), map[string]bool{}, time.Now()
+		ctx, ids, modified := component.WithHost(t.Context(), &bridgetest.StateHost{}), map[string]bool{}, time.Now()
 		for _, content := range []string{"1", "2", "3"} {
 			s.files["in/a"] = stored{[]byte(content), modified}
 			consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "")

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -223,7 +224,7 @@ func TestServerWithLocalTime(t *testing.T) {
 func TestSchedule(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
 		const options = "schedule: '0 * * * *', timezone: UTC"
-		g, ctx, calls := newGateway(s, habits{}), component.WithHost(t.Context(), &mirror{}), 0
+		g, ctx, calls := newGateway(s, habits{}), component.WithHost(t.Context(), &bridgetest.StateHost{}), 0
 		g.inject = func(string, string) fault { calls++; return noFault }
 		s.put("in/a", "1")
 		s.put("in/b", "2")

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -112,26 +111,6 @@ func expectFiles(t *testing.T, s *server, dir string, want map[string]string) {
 }
 
 func contentsOf(s *server, dir string) []string { return slices.Sorted(maps.Values(s.visible(dir))) }
-
-// mirror is a Host with a state that outlasts nodes.
-type mirror struct {
-	component.Standalone
-	mu    sync.Mutex
-	state string
-}
-
-func (m *mirror) LoadState(context.Context) (string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.state, nil
-}
-
-func (m *mirror) SaveState(_ context.Context, state string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state = state
-	return nil
-}
 
 // workflow is a component.Gathering that retries for ever.
 type workflow struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -35,7 +36,7 @@ func (m mount) Stat(ctx context.Context, name string) (files.Entry, error) {
 type share struct {
 	*server
 	t      *testing.T
-	mirror mirror
+	mirror bridgetest.StateHost
 	master *files.Consumer
 	second time.Time
 }
@@ -116,8 +117,10 @@ func TestKeptFilesWithoutRecordedTimes(t *testing.T) {
 		consume(t, s.takeOver(time.Nanosecond, ""), "1")
 		must(t, s.master.Close(t.Context()))
 		var saved map[string]json.RawMessage
-		must(t, json.Unmarshal([]byte(s.mirror.state), &saved))
-		s.mirror.state = `{"kept":` + string(saved["kept"]) + `}`
+		state, err := s.mirror.LoadState(t.Context())
+		must(t, err)
+		must(t, json.Unmarshal([]byte(state), &saved))
+		must(t, s.mirror.SaveState(t.Context(), `{"kept":`+string(saved["kept"])+`}`))
 		consume(t, s.takeOver(time.Nanosecond, ""))
 		consume(t, s.takeOver(time.Second, ""))
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -77,7 +78,7 @@ func TestEachRetryOfAnOperatorSendsOnce(t *testing.T) {
 }
 
 type finisher struct {
-	mirror
+	bridgetest.StateHost
 	finished string
 }
 

@@ -83,26 +83,6 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 	return server.URL
 }
 
-// mirror is a host whose state outlives its consumers.
-type mirror struct {
-	component.Standalone
-	mu    sync.Mutex
-	state string
-}
-
-func (m *mirror) LoadState(context.Context) (string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.state, nil
-}
-
-func (m *mirror) SaveState(_ context.Context, state string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state = state
-	return nil
-}
-
 // build adds the usual options to those that the text has not.
 func build(options string) (*Consumer, error) {
 	for _, usual := range []string{"item-id: this.id", "position: this.updated", "poll: 10ms", "retries: 0"} {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -44,7 +45,7 @@ func TestNewestFirstWhileItChanges(t *testing.T) {
 		}
 		requests.Add(1)
 	}
-	options, state := "overlap: 0s, url: '"+serve(t, tickets.ServeHTTP)+"?since=${! @position }'", &mirror{}
+	options, state := "overlap: 0s, url: '"+serve(t, tickets.ServeHTTP)+"?since=${! @position }'", &bridgetest.StateHost{}
 	var deliveries []*component.Delivery
 	for changed.Load() < int64(cap(changes)) {
 		master := open(t, state, options)
@@ -78,7 +79,7 @@ func TestNewestFirstWhileItChanges(t *testing.T) {
 
 func TestCrashBetweenPagesKeepsThePosition(t *testing.T) {
 	t.Parallel()
-	tickets, state := newAPI(2), &mirror{}
+	tickets, state := newAPI(2), &bridgetest.StateHost{}
 	for range 5 {
 		tickets.put(0, nil)
 	}
@@ -116,7 +117,7 @@ func TestValuesInTheRequestAreEscaped(t *testing.T) {
 			_, _ = fmt.Fprintf(w, `{"value": [], "next": %q}`, cursor)
 		}
 	})
-	open(t, &mirror{}, "items: this.value, next-page: this.next, start: '"+start+"', url: '"+address+"?since=${! @position }&cursor=${! @page }'").poll()
+	open(t, &bridgetest.StateHost{}, "items: this.value, next-page: this.next, start: '"+start+"', url: '"+address+"?since=${! @position }&cursor=${! @page }'").poll()
 	expect(t, []string{<-requests, <-requests},
 		"map[cursor:[] since:["+start+"]]application/json", "map[cursor:["+cursor+"] since:["+start+"]]application/json")
 }
@@ -150,7 +151,7 @@ func TestKindsOfPaging(t *testing.T) {
 		`url: URL, verb: POST, payload: '{"page": ${! @page.quote() }}', next-page: this.number`,
 	} {
 		t.Run(options, func(t *testing.T) {
-			got := open(t, &mirror{}, "items: this.value, "+strings.Replace(options, "URL", address, 1)).poll()
+			got := open(t, &bridgetest.StateHost{}, "items: this.value, "+strings.Replace(options, "URL", address, 1)).poll()
 			expect(t, contents(got), `{"id":"a","updated":1}`, `{"id":"b","updated":2}`)
 		})
 	}
@@ -170,7 +171,7 @@ func TestCredentialsStayWithTheirServer(t *testing.T) {
 	for options, want := range map[string]string{
 		"/redirect": "it has moved to", "/": "on another server", "/, next-page: this.next": "on another server", "/, next-page: this.secure": "on another server",
 	} {
-		consumer := open(t, &mirror{}, "items: this.items, bearer_token: abcdef, headers: {X-Api-Key: abcdef}, url: "+address+options)
+		consumer := open(t, &bridgetest.StateHost{}, "items: this.items, bearer_token: abcdef, headers: {X-Api-Key: abcdef}, url: "+address+options)
 		if got := fmt.Sprint(consumer.failure(), consumer.TestConnection(t.Context())); strings.Count(got, want) != 2 {
 			t.Errorf("%s: %s", options, got)
 		}
@@ -183,7 +184,7 @@ func TestItemsStayExact(t *testing.T) {
 	const sorted = `{"e":1E400,"id":18446744073709551617,"price":19.90,"ratio":0.1000000000000000055511,"text":"<ü&>","updated":9007199254740993}`
 	address := serve(t, fixed("\xef\xbb\xbf"+`{"a": {"b": [`+item+`]}}`))
 	for items, want := range map[string]string{"this.a.b": item, "this.a.b | []": item, "this.a.b.filter(i -> i.price > 1)": sorted} {
-		got := open(t, &mirror{}, "items: '"+items+"', url: "+address).poll()
+		got := open(t, &bridgetest.StateHost{}, "items: '"+items+"', url: "+address).poll()
 		expect(t, contents(got), want)
 		expect(t, []string{got[0].Parts[0].Meta(metaID), got[0].Parts[0].Meta(metaPosition)}, "18446744073709551617", "9007199254740993")
 	}
@@ -192,7 +193,7 @@ func TestItemsStayExact(t *testing.T) {
 func TestOrderOfKeysIsNoChange(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int64
-	consumer := open(t, &mirror{}, "url: "+serve(t, func(w http.ResponseWriter, _ *http.Request) {
+	consumer := open(t, &bridgetest.StateHost{}, "url: "+serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, []string{`[{"updated":1,"id":1}]`, `[{"id":1,"updated":1}]`}[requests.Add(1)%2])
 	}))
 	expect(t, contents(slices.Concat(consumer.poll(), consumer.poll(), consumer.poll())), `{"id":1,"updated":1}`)
@@ -202,7 +203,7 @@ func TestUnusableItemFailsAlone(t *testing.T) {
 	t.Parallel()
 	var newest atomic.Int64
 	newest.Store(3)
-	consumer := open(t, &mirror{}, "url: "+serve(t, func(w http.ResponseWriter, r *http.Request) {
+	consumer := open(t, &bridgetest.StateHost{}, "url: "+serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/last" {
 			_, _ = io.WriteString(w, `[{"id":"late","updated":"yesterday"}]`)
 			return
@@ -244,7 +245,7 @@ func TestFailuresOfAPoll(t *testing.T) {
 			w.Header().Set("Link", test.link)
 			_, _ = io.WriteString(w, test.body)
 		})
-		if got := open(t, &mirror{}, "items: this.items, url: '"+address+test.options+"'").failure(); !strings.Contains(got, test.want) {
+		if got := open(t, &bridgetest.StateHost{}, "items: this.items, url: '"+address+test.options+"'").failure(); !strings.Contains(got, test.want) {
 			t.Errorf("%+v: %s", test, got)
 		}
 	}
@@ -278,7 +279,7 @@ func TestBadOptions(t *testing.T) {
 
 func TestNewCredentialsKeepThePosition(t *testing.T) {
 	t.Parallel()
-	host, state := strings.TrimPrefix(serve(t, fixed(`[{"id": 1, "updated": 1}]`)), "http://"), &mirror{}
+	host, state := strings.TrimPrefix(serve(t, fixed(`[{"id": 1, "updated": 1}]`)), "http://"), &bridgetest.StateHost{}
 	open(t, state, "url: 'http://ann:old@"+host+"/a?api_key=0123456789ab&since=${! @position }'").poll()
 	for address, refused := range map[string]bool{
 		"ann:new@" + host + "/a?api_key=ba9876543210&since=${! @position }": false,
@@ -356,7 +357,7 @@ func TestRepeatedConnectionTestsSpareTheQuota(t *testing.T) {
 // The node makes a message-id an alias only if the consumer qualifies its ids.
 func TestIDsAreQualified(t *testing.T) {
 	t.Parallel()
-	got := open(t, &mirror{}, "url: "+serve(t, fixed(`[{"id": 1, "updated": 7}]`))).poll()
+	got := open(t, &bridgetest.StateHost{}, "url: "+serve(t, fixed(`[{"id": 1, "updated": 7}]`))).poll()
 	if !Components()[0].Spec.QualifiedIDs || len(got) != 1 || !strings.HasPrefix(got[0].ID, "a/c/w/consumer@1@7/") {
 		t.Errorf("got %+v", got)
 	}
@@ -386,7 +387,7 @@ func TestPollWithTLSAndOAuth2(t *testing.T) {
 	must(t, err)
 	must(t, tester.TestConnection(t.Context()))
 	must(t, tester.TestConnection(t.Context()))
-	expect(t, contents(open(t, &mirror{}, options).poll()), `{"id":1,"updated":1,"text":null}`, `{"id":2,"updated":2,"text":null}`)
+	expect(t, contents(open(t, &bridgetest.StateHost{}, options).poll()), `{"id":1,"updated":1,"text":null}`, `{"id":2,"updated":2,"text":null}`)
 }
 
 func FuzzResponse(f *testing.F) {
