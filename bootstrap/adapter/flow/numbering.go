@@ -36,20 +36,24 @@ func (s serving) checkNumbering(made *payload.Made) error {
 		return nil
 	}
 	sent := envelope.SentNumbering
-	// Other metadata gets only a warning: the value may be an article, or just the id of a request.
+	// Changed metadata gets only a warning: the value may be an article, or just the id of a request.
 	mayRenumber := sent.At == station && made.Parts > len(made.Failed) && made.Unnamed != sent.Metadata
-	recorded := s.numberedAt() >= 0
+	// The envelope describes one split: the first with numbered parts, else the first with differing metadata, else the first.
+	isFirst := s.numberedAt() < 0
+	isFirstNumbered := numbered && (isFirst || envelope.Numbering.Unnamed)
+	isFirstDiffering := made.Unnamed.Differing != 0 && !envelope.Numbering.IsAmbiguous()
 	switch {
-	case numbered && (!recorded || envelope.Numbering.Unnamed): // the first split with numbered parts decides
+	case isFirstNumbered:
 		numbering := record.Numbering{At: station, Lookup: s.keys.lookedUp, Metadata: made.Unnamed}
 		if numbering.Contradicts(sent) {
 			return errOtherParts
 		}
 		unchanged := numbering.Lookup != 0 && numbering == sent && splitsComparedContent(passed)
-		mayRenumber = mayRenumber || repeatsSplit && slices.ContainsFunc(passed, varies) && !unchanged // a refusal would block every ordinary repeat
+		cannotCompare := repeatsSplit && slices.ContainsFunc(passed, varies) && !unchanged
+		mayRenumber = mayRenumber || cannotCompare // a refusal would block every ordinary repeat
 		envelope.Numbering = numbering
-	case made.IgnoresMetadata && (!recorded || made.Unnamed.Differing != 0 && !envelope.Numbering.IsAmbiguous()):
-		// Also without such metadata, because its values may occur in the content only by coincidence.
+	case made.IgnoresMetadata && (isFirst || isFirstDiffering):
+		// Empty digests are recorded too: the metadata of this attempt may equal the content by coincidence.
 		envelope.Numbering = record.Numbering{At: station, Unnamed: true, Metadata: made.Unnamed}
 	}
 	if mayRenumber {

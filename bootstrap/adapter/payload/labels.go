@@ -55,7 +55,8 @@ func (l Labels) digests(made []ports.Batch, before inherited) (digests []ports.D
 			digest, metadata := b.Digest(i), metadataOf(b, i)
 			parent, hasParent := before[b.Name(i)]
 			for _, key := range slices.Sorted(maps.Keys(metadata)) {
-				if slices.Contains(entryLabels, key) || l == AllLabels && hasParent && parent[key] != metadata[key] {
+				setByService := hasParent && parent[key] != metadata[key]
+				if slices.Contains(entryLabels, key) || l == AllLabels && setByService {
 					digest = ports.DigestOf(digest.String(), key, metadata[key])
 				}
 			}
