@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -58,6 +59,34 @@ func TestMessageLeavesBetweenItsParts(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Progress would clear the alarm of a workflow whose receiver is still down.
+func TestPartsOfThePreviousMasterAreNoProgress(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.shared, w.factory.codec = true, envelopeCodec{}
+		w.source().put("m")
+		w.factory.services["s"] = twice
+		down := errors.New("down")
+		w.plan("produce files/w/producer m2 as m!0.2", down)
+		w.plan("produce files/w/producer m2 as m!0.2 possible-duplicate=true", down)
+		text := workflowText("services: [{id: s, do: x}]", "retry: {max: 3, delay: 10m, max-delay: 10m}")
+		text = strings.Replace(text, "adapter:\n", "adapter:\n  compatibility: \"0.7\"\n", 1)
+		expectProgress := func(a *adapter.Adapter, after time.Duration, want bool) {
+			t.Helper()
+			time.Sleep(after)
+			if got := adapter.Measure(a, nil)[0].Progressed; got != want {
+				t.Errorf("Progressed is %v after %q", got, w.calls())
+			}
+		}
+		first := w.start(t, text)
+		expectProgress(first, time.Minute, true)
+		stop(t, first)
+		next := w.start(t, text, w.inMirror()...)
+		expectProgress(next, time.Minute, false)
+		expectProgress(next, time.Hour, true)
+		stop(t, next)
+	})
 }
 
 // withoutMarks is a mirror that refuses marks, and so the notes of messages.

@@ -118,7 +118,8 @@ func ageAt(now, t time.Time) time.Duration {
 func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	s, built := a.statusOf(u), u.shown.Load()
 	// The filtered parts of a message that has not ended are left out: they are filtered again at each redelivery.
-	progress := s.Account.Produced + s.Filtered + s.Account.OnError + s.Account.Stored + s.Account.Dropped
+	// So are the parts that an earlier attempt has delivered, or a takeover would end a stall.
+	progress := u.stats.NewParts() + s.Produced + s.Filtered + s.Account.OnError + s.Account.Stored + s.Account.Dropped
 	w := health.Workflow{
 		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress, Progressed: progress > 0,
 		InFlight: u.stats.Queued(), Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,

@@ -104,8 +104,8 @@ const (
 type Workflow struct {
 	ID, Channel string
 	State       State
-	// Observed is how long the node has been responsible for the workflow. Finished counts the parts that it has delivered in that time, and
-	// what it has filtered, stored, dropped or passed to an on-error. Progressed is set if that is not 0.
+	// Observed is how long the node has been responsible for the workflow. Finished grows with each new part and each message that it has
+	// delivered in that time, and with what it has filtered, stored, dropped or passed to an on-error. Progressed is set if that is not 0.
 	Observed   time.Duration
 	Finished   uint64
 	Progressed bool

@@ -28,6 +28,7 @@ type Workflow struct {
 
 	working     atomic.Int64
 	parts       [flow.Fates]atomic.Uint64
+	newParts    atomic.Uint64
 	lastError   atomic.Pointer[string]
 	unconnected atomic.Pointer[Unconnected]
 	// outage is unconnected from before a restart.
@@ -190,6 +191,12 @@ func (w *Workflow) Observe(id string, n *flow.Note) {
 
 // Count adds parts to the account.
 func (w *Workflow) Count(fate flow.Fate, parts int) { w.parts[fate].Add(uint64(parts)) }
+
+// CountNewParts counts produced parts that no earlier attempt had delivered.
+func (w *Workflow) CountNewParts(parts int) { w.newParts.Add(uint64(parts)) }
+
+// NewParts returns that count.
+func (w *Workflow) NewParts() uint64 { return w.newParts.Load() }
 
 // Failure sets the last error.
 func (w *Workflow) Failure(err error) {

@@ -18,6 +18,8 @@ type acceptedWrites struct {
 	payload *payload.Payload
 	// inheritsProgress is set if an earlier attempt has left a record.ProgressNote.
 	inheritsProgress bool
+	// inherited is the number of parts that receivers have accepted in earlier attempts, and that this attempt has not passed yet.
+	inherited int
 }
 
 // areRecorded reports whether the message has a ports.PartWrites.
@@ -42,8 +44,16 @@ func (a *acceptedWrites) load(resumed bool) (w ports.Writes) {
 		progress, _ := readProgress(notes, a.id)
 		a.inheritsProgress = progress != ""
 		w.Parts = ports.ParsePartWrites(a.payload.Envelope.Occurrence, notes.read(a.id, record.AcceptedNote)+progress)
+		a.inherited = w.Parts.Len()
 	}
 	return w
+}
+
+// countNew returns how many of the next produced parts go beyond the earlier attempts.
+func (a *acceptedWrites) countNew(produced int) int {
+	passed := min(produced, a.inherited)
+	a.inherited -= passed
+	return produced - passed
 }
 
 // exist reports whether an earlier attempt has delivered parts of the message.

@@ -118,6 +118,9 @@ func (t *task) apply(effect flow.Effect) {
 		t.progress.showBookmark(t.payload)
 	case flow.Count:
 		l.Workflow.Stats.Count(e.Fate, e.Parts)
+		if e.Fate == flow.PartProduced {
+			l.Workflow.Stats.CountNewParts(t.accepted.countNew(e.Parts))
+		}
 	case flow.Note:
 		t.note(&e)
 	}
