@@ -96,8 +96,11 @@ func inflightSource(list *controlv1.ListInflightResponse) string {
 	mirror := "it has no mirror"
 	if list.Mirror {
 		sync := "NOT in sync"
-		if list.InSync {
+		switch {
+		case list.InSync:
 			sync = "in sync"
+		case list.Master:
+			sync = "not all committed yet"
 		}
 		mirror = "its mirror is at index " + strconv.FormatUint(list.Position.GetIndex(), 10)
 		if term := termText(list.Position.GetTerm()); term != "" {

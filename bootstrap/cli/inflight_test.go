@@ -89,6 +89,7 @@ func TestInflightList(t *testing.T) {
 		"node a, which leads, and is just beginning or finishing its work; its mirror is at index 0, in sync\nno message is in flight\n": {
 			NodeId: "a", MasterId: "a", Mirror: true, InSync: true,
 		},
+		"index 0, not all committed yet\n":        {NodeId: "a", Master: true, Mirror: true},
 		"no master is known at the moment":        {NodeId: "a", Mirror: true},
 		"node a, which works; it has no mirror\n": {NodeId: "a", Master: true},
 	} {
