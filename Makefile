@@ -62,6 +62,9 @@ HELM               := $(TOOLS)/helm-$(HELM_VERSION)/bin/helm
 E2E := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # The connectors, formats and Benthos pipelines. Most of their test programs link Benthos, so make test leaves them to make test-all.
 COMPONENTS := -e /bootstrap/components -e /bootstrap/config/interlok -e /test/e2e/pipelines
+# The commands, the console, health, deployments, backups, the elections on external servers, and the tools of CI.
+OPERATIONS := -e /bootstrap/cli -e /bootstrap/management -e /bootstrap/health -e /bootstrap/config/release -e /bootstrap/backup \
+              -e /plugins/etcd -e /plugins/kubernetes -e /plugins/nats -e /test/ci
 SHORT      := go list ./... | grep -v /test/e2e; go list ./test/e2e/docs ./test/e2e/pipelines
 # Packages without goroutines, whose simulations take their time.
 CORES      := ./bootstrap/adapter/flow ./bootstrap/adapter/payload ./bootstrap/adapter/record \
@@ -162,17 +165,23 @@ install: ## install bootstrap, which contains its main plugins, into ~/go/bin or
 picture: dist ## take the README's screenshot of the web page again; needs Chromium
 	test/e2e/screenshot $(DIST) docs/operate/web-page.png
 
-.PHONY: test test-all
-test: ## the election, the mirror, the agents, the engine, and the main stories with real nodes on loopback
-test: PACKAGES = $$({ $(SHORT); } | grep -v $(COMPONENTS))
-test-all: ## make test, and the tests of all connectors and formats
-test-all: PACKAGES = $$($(SHORT))
-test test-all: $(TEST_TOOLS)
 # Many packages wait for processes and connections most of the time, so more of them run at once than there are processors.
 # Go repeats only the tests that a change affects. -count, -shuffle and -exec would turn that off; make race and make cores shuffle.
 # A test here that runs go, make or git must call cluster.TrackSources.
-	$(call go-test,$(FAST_TOOLS) -short -vet=off -p=6,$(PACKAGES))
-	$(call go-test,-vet=off -parallel=4 -run='$(STORIES)',./test/e2e)
+SHORT_FLAGS := $(FAST_TOOLS) -short -vet=off -p=6
+# make test links these large libraries, but hardly calls them. They compile faster without optimisation.
+UNOPTIMISED := $(foreach library,nats-io/nats-server chromedp getkin,-gcflags='github.com/$(library)/...=-N -l -dwarf=false')
+
+.PHONY: test test-operations test-all
+test: $(TEST_TOOLS) ## the election, the mirror, the agents, the engine, and the main stories with real nodes on loopback
+	$(call go-test,$(SHORT_FLAGS) $(UNOPTIMISED),$$({ $(SHORT); } | grep -v $(COMPONENTS) $(OPERATIONS)))
+	$(call go-test,$(FAST_TOOLS) $(UNOPTIMISED) -vet=off -parallel=4 -run='$(STORIES)',./test/e2e)
+
+test-operations: $(TEST_TOOLS) ## the commands, the console, health, deployments, backups, and the elections on NATS, etcd and Kubernetes
+	$(call go-test,$(SHORT_FLAGS),$$({ $(SHORT); } | grep $(OPERATIONS)))
+
+test-all: test test-operations ## make test, make test-operations, and the tests of all connectors and formats
+	$(call go-test,$(SHORT_FLAGS),$$({ $(SHORT); } | grep $(COMPONENTS)))
 
 .PHONY: stories
 stories: $(TEST_TOOLS) ## every story with real nodes on loopback, which takes some twenty minutes; TESTED=1 leaves out those of make test
