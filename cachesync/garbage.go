@@ -39,12 +39,17 @@ func (r *Replicator) BoundGarbage(ctx context.Context) {
 // usualPercent is Go's default: as much garbage as live data.
 const usualPercent = 100
 
+// leastPercent applies to the largest tables.
+const leastPercent = 3
+
 // garbagePercent returns the GC percentage that allows about as much garbage as the collector has to scan, or someGarbage if that is more.
 // The work per byte collected then stays what it is by default, except that a large table gets only muchGarbage, or a quarter of its size.
 func garbagePercent(live, scanned uint64) int {
-	percent, enough := usualPercent, min(max(scanned, someGarbage), max(muchGarbage, live/4))
-	for percent > 5 && live/100*uint64(percent) > enough {
-		percent /= 2
+	enough := min(max(scanned, someGarbage), max(muchGarbage, live/4))
+	for _, percent := range []int{usualPercent, 80, 70, 60, 50, 25, 12, 6} { // steps, because each change pauses the process
+		if live/100*uint64(percent) <= enough {
+			return percent
+		}
 	}
-	return percent
+	return leastPercent
 }

@@ -15,6 +15,7 @@ func TestGarbagePercent(t *testing.T) {
 	}{
 		{"a small table", 5 * mib, mib, 100},
 		{"as much as may gather anywhere", 24 * mib, mib, 100},
+		{"a full dedupe window", 32 * mib, 18 * mib, 70},
 		{"large messages", 256 * mib, mib, 6},
 		{"a full table of large messages", 1 << 30, 8 * mib, 3},
 		{"small messages, which cost time to look at", 60 * mib, 60 * mib, 100},

@@ -9,8 +9,9 @@ const (
 	// one pauses the process.
 	tightFrom, tightUntil = 16 << 20, 8 << 20
 	// It is raised, in steps of looseStep, as far as live data and garbage fit into looseHeap bytes. The aim is that a master with its
-	// plugins stays under 300 MB. The heap is read after every heapEvery changes.
-	looseHeap, looseStep, heapEvery = 88 << 20, 25, 4096
+	// plugins stays under 300 MB. The heap is read after every heapEvery changes. That is several times between two collections,
+	// because the live data doubles and halves with the groups in flight.
+	looseHeap, looseStep, heapEvery = 76 << 20, 25, 256
 	// A heap of largeHeap bytes consists mostly of waiting messages, which reserve nothing.
 	largeHeap, largeGCPercent = 96 << 20, 40
 )

@@ -37,7 +37,7 @@ func TestGCPercentFollowsTheContentInFlight(t *testing.T) {
 	first.Release()
 	expect("with nothing in flight", tightGCPercent, usualGCPercent)
 	got = got[:0]
-	for _, live := range []int64{10 * mib, 25 * mib, 29 * mib, 44 * mib, 500 * mib} {
+	for _, live := range []int64{10 * mib, 21 * mib, 25 * mib, 38 * mib, 500 * mib} {
 		b.heap = func(bool) int64 { return live }
 		for range heapEvery {
 			reserve(1).Release()
