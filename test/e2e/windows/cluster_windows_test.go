@@ -71,12 +71,12 @@ func TestCluster(t *testing.T) {
 	for _, path := range s.glob(`out\*.txt`) {
 		var file struct {
 			Name    string
-			Content []byte
+			Content string
 		}
 		text, err := os.ReadFile(path)
 		must(t, err)
 		must(t, json.Unmarshal(text, &file))
-		if seen[file.Name] || string(file.Content) != "order "+strings.TrimSuffix(file.Name, ".txt") {
+		if seen[file.Name] || file.Content != "order "+strings.TrimSuffix(file.Name, ".txt") {
 			t.Errorf("%s is duplicated or changed: %q", file.Name, file.Content)
 		}
 		seen[file.Name] = true
