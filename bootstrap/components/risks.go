@@ -93,8 +93,10 @@ func (v *survey) inputRisks(s *steptree.Step) {
 	if slices.ContainsFunc(clients, isStream) {
 		pushed = "a stream of http_client"
 	}
-	v.hazard(s, ports.RiskUnconfirmed, pushed != "", pushed+" confirms nothing to its sender, so data in transit is lost at a stop or a takeover; "+
-		"let the sender write to http, a broker or a folder")
+	const confirmsNothing = " confirms nothing to its sender, so data in transit is lost at a stop or a takeover; " +
+		"let the sender write to http, a broker or a folder"
+	v.hazard(s, ports.RiskUnconfirmed, pushed != "", pushed+confirmsNothing)
+	v.risk(s, ports.RiskUnconfirmed, !v.legacy.NoStdinWarning && v.runtime.Contains(s.Node, "stdin") != "", "stdin"+confirmsNothing)
 	if s.MessageID != nil {
 		return
 	}

@@ -31,6 +31,7 @@ func TestWarningsEndWithAChoice(t *testing.T) {
 		{refused, from + to + "services: [{try: [{subprocess: {name: x}}]}], <accept: [stray-lines]>", "each other's results"},
 		{refused, from + "producer: {broker: {outputs: [{http_client: {url: 'http://127.0.0.1:1'}, processors: [{unarchive: {format: lines}}, {split: {}}]}], pattern: greedy}}, <accept: [duplicates]>", "identical pieces"},
 		{"0.4", from + to + "services: [{subprocess: {name: x}}], <accept: [stray-lines]>", "each other's results"},
+		{"0.7", "consumer: {stdin: {}}, " + to + "<accept: [unconfirmed]>", "stdin confirms nothing"},
 		{"", "benthos: program.yaml, <accept: [unconfirmed]>", "before its receiver has read it"},
 		{"", from + to + "services: [{memory_cache: {name: a, operation: exists, key: a}}], <accept: [empty-cache]>", "as absent"},
 		{"", from + to + "services: [{workflow: {<meta_path: '',> branches: {a: {processors: [" + validate + "]}}}}]", "only noted"},

@@ -177,6 +177,8 @@ var behaviours = []behaviour{
 		"A failed GET that has written nothing, and whose sender gets the error, waits for no operator"},
 	{V07, ofWorkflow, func(l *Legacy) *bool { return &l.UnsentRepliesOnlyWarn }, uses("reply", "sync_response", "propagate_response"),
 		"A reply that the workflow's consumer cannot send is refused"},
+	{V07, ofWorkflow, func(l *Legacy) *bool { return &l.NoStdinWarning }, uses("stdin"),
+		"The check reports that the input `stdin` can lose data in transit"},
 	{V07, ofWorkflow, func(l *Legacy) *bool { return &l.StrangersDegradeHealth }, uses("signature"),
 		"Health reports refused signatures only of a sender that was accepted before"},
 	{V07, ofAdapter, func(l *Legacy) *bool { return &l.DifferingVariablesAreHealthy }, func(f facts) bool { return f.Election && f.Keyed },

@@ -92,6 +92,8 @@ type Legacy struct {
 	NoIgnoredKeyWarning bool
 	// NoEndlessPagingWarning does not warn that the input http_client starts again after the last page.
 	NoEndlessPagingWarning bool
+	// NoStdinWarning does not warn that the input stdin can lose what is in transit.
+	NoStdinWarning bool
 	// NoSplitLookupWarning does not warn of a lookup that misses the rows of earlier parts of its message.
 	NoSplitLookupWarning bool
 	// MissingNetworkOnlyWarns lets -configcheck succeed on a machine that has no network for the election.
