@@ -221,13 +221,13 @@ func (k *link) fillLocked(b *Batch) {
 
 // setDueLocked reports whether to send the proposed in-sync set now. A standby that needs a snapshot is not sent a set that includes it,
 // because it will soon be excluded. A joining standby gets the set last: the set entitles it to take over, so by then no other member may
-// still be using the previous set.
+// still be using the previous set. That includes this node after a restart.
 func (k *link) setDueLocked() bool {
 	proposed := &k.masterState.sets.proposed
 	if k.set.sent >= proposed.Version || k.progress.behind && proposed.Has(k.peer) {
 		return false
 	}
-	return k.set.member || !proposed.Has(k.peer) || k.masterState.membersKnowLocked(time.Now())
+	return k.set.member || !proposed.Has(k.peer) || k.r.proposalStoredLocked(k.masterState) && k.masterState.membersKnowLocked(time.Now())
 }
 
 // takeLocked puts the next entries into the batch and returns their size.

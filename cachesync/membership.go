@@ -284,9 +284,14 @@ func (r *Replicator) recordedLocked(g *masterState, now time.Time) bool {
 	return true
 }
 
+// proposalStoredLocked reports whether the proposed set is in this node's store, if it has one.
+func (r *Replicator) proposalStoredLocked(g *masterState) bool {
+	return r.journal.store == nil || r.journal.written >= g.sets.ticket
+}
+
 // knownLocked reports whether every member of the proposed set has it, on disk if the member has a store.
 func (r *Replicator) knownLocked(g *masterState) bool {
-	if r.journal.store != nil && r.journal.written < g.sets.ticket {
+	if !r.proposalStoredLocked(g) {
 		return false
 	}
 	for id, k := range g.links {

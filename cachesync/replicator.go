@@ -198,6 +198,11 @@ func (r *Replicator) writtenLocked() {
 	}
 	if g.sets.effective.Version != g.sets.proposed.Version {
 		r.reviewLocked(g)
+		for _, k := range g.links {
+			if k.set.joining && k.setDueLocked() {
+				k.wakeUp()
+			}
+		}
 	}
 	g.advanceLocked(r)
 }

@@ -585,3 +585,29 @@ func TestMasterWithoutRecords(t *testing.T) {
 		}
 	})
 }
+
+// A master that restarts with a set of only itself considers itself in sync. So no standby may be entitled to take over from it before
+// the larger set is on its disk.
+func TestStandbyJoinsAfterTheMasterHasStoredTheSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newNetwork(t, 1, nil)
+		net.disks["a"], net.disks["b"] = newDisk(), newDisk()
+		defer net.stop()
+		a := net.start("a")
+		if _, err := a.Lead(t.Context(), term(1, "a")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		a.store.stuck.Store(true)
+		b := net.start("b")
+		time.Sleep(time.Second + 20*time.Millisecond) // between two heartbeats
+		if b.State().InSync {
+			t.Errorf("b is in sync, but a would restart with the set %v", net.disks["a"].copy().promise.Record)
+		}
+		a.store.stuck.Store(false)
+		time.Sleep(20 * time.Millisecond)
+		if !b.State().InSync {
+			t.Errorf("a has stored the set, but b says %+v", b.State())
+		}
+	})
+}
