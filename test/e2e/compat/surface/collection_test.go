@@ -151,6 +151,7 @@ func blocks(text string, page bool) func(yield func(string) bool) {
 
 var (
 	setting     = regexp.MustCompile(`(?m)^#?([a-zA-Z][\w.]+)=(.*?)\r?$`)
+	propertyRow = regexp.MustCompile("(?m)^\\| `([a-zA-Z][\\w.]+)` \\|")
 	narrowing   = regexp.MustCompile(`^<(include|exclude) within="[^%]*/>$`)
 	adapterFile = regexp.MustCompile(`(?s)^(?:\s|#[^\n]*\n)*adapter:.*channels:`)
 	// elsewhere is an address that is not this machine's. What has one is left out: not even a check shall look for it.
@@ -184,7 +185,7 @@ func (c *collection) addValue(key, value string) {
 	}
 }
 
-// documentedKeys are the properties of the released version's example, which has all of them, and Interlok's names that it reads.
+// documentedKeys are the properties of the released version's example and reference, and Interlok's names that it reads.
 func documentedKeys(t *testing.T, old released.Build) map[string]bool {
 	t.Helper()
 	keys := map[string]bool{}
@@ -197,8 +198,12 @@ func documentedKeys(t *testing.T, old released.Build) map[string]bool {
 			keys[match[1]] = true
 		}
 	}
+	reference, _ := os.ReadFile(filepath.Join(old.Source, "docs", "reference", "configuration.md")) // the first releases have only the example
+	for _, match := range propertyRow.FindAllSubmatch(reference, -1) {
+		keys[string(match[1])] = true
+	}
 	if len(keys) < 80 {
-		t.Fatalf("only %d properties were found in the example of the released version", len(keys))
+		t.Fatalf("only %d properties were found in the example and the reference of the released version", len(keys))
 	}
 	name := regexp.MustCompile(`^[a-zA-Z][\w.]+$`)
 	err := eachText(filepath.Join(old.Source, "bootstrap", "config", "interlok.go"), func(text, _ string) {
