@@ -177,7 +177,9 @@ func (r *Replicator) newsLocked(g *masterState, o *offering, e *cluster.Entry) (
 	if e.PossibleDuplicate {
 		o.repeatedLocked(r, e)
 	}
-	switch {
+	switch arrival, adopted := g.adoptions[e.MessageID]; {
+	case adopted && arrival == e.Arrival:
+		return nil, false, nil // it has been finished or released since
 	case e.Arrival.Term.Node == o.found.Peer && o.log.Forgot(e.Arrival.Term):
 		// The peer received the message as master, so possibly no other node ever had it.
 		unsure := *e
@@ -190,6 +192,7 @@ func (r *Replicator) newsLocked(g *masterState, o *offering, e *cluster.Entry) (
 	if verdict, err := r.table.Decide(&ops[0]); err != nil || verdict != ledger.Accept {
 		return nil, false, err
 	}
+	g.adoptions[e.MessageID] = e.Arrival
 	return ops, true, nil
 }
 

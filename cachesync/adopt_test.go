@@ -437,3 +437,29 @@ func TestAdoptedMessageIsStoredWholeOrNotAtAll(t *testing.T) {
 		}
 	})
 }
+
+// A node offers its messages again if its stream breaks before it has the snapshot.
+func TestReleasedMessageIsNotAdoptedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newNetwork(t, 1, nil)
+		defer net.stop()
+		net.disks["a"] = newDisk()
+		a := net.start("a")
+		lead(t, a, 1)
+		commit(t, a, 1, received("m"), cluster.Committed)
+		net.kill(a)
+		beforeSnapshot := net.disks["a"].copy()
+		b := net.start("b")
+		lead(t, b, 2)
+		a = net.start("a")
+		time.Sleep(time.Second)
+		commit(t, b, 2, cluster.Op{Kind: cluster.OpReleased, MessageID: "m"}, cluster.Committed)
+		net.kill(a)
+		net.disks["a"] = beforeSnapshot
+		a = net.start("a")
+		time.Sleep(5 * time.Second)
+		if got := ids(b.Table().Entries); len(got) > 0 || !a.State().InSync {
+			t.Errorf("the master has %v in flight, and the standby says %+v", got, a.State())
+		}
+	})
+}

@@ -39,6 +39,9 @@ type masterState struct {
 	// sentElsewhere has the ids of the messages that a diverged log had as possible duplicates. cluster.NotDelivered does not clear their
 	// marks, because the host may have decided on it before it got the report of Adopted.
 	sentElsewhere map[string]bool
+	// adoptions has the Arrival on its diverged log of each message that this term has adopted. A standby offers its messages again if
+	// its stream breaks before the snapshot.
+	adoptions map[string]cluster.Position
 }
 
 // stage is the phase of a term that this node leads.
@@ -180,7 +183,7 @@ func (r *Replicator) beginTerm(term cluster.Term) (*masterState, []*link, error)
 	g := &masterState{term: term, stage: promising, opened: make(chan struct{}), links: make(map[string]*link), sets: inSyncSets{offered: r.promise.Record}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.lostMaster, g.began = lost, r.table.Position()
-	g.sentElsewhere = make(map[string]bool)
+	g.sentElsewhere, g.adoptions = make(map[string]bool), make(map[string]cluster.Position)
 	r.masterState = g
 	g.sets.recorder = newQuorumRecorder(r, g)
 	r.publishLocked()
