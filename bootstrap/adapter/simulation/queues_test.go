@@ -243,3 +243,10 @@ func TestQueueSimulation(t *testing.T) {
 	}
 	t.Logf("%d schedules: %v", count, seen)
 }
+
+// A message waits at a full queue, and two stops each interrupt it after another part.
+func TestNoPartIsLostByTwoStops(t *testing.T) {
+	for _, seed := range []uint64{10706, 10854} {
+		report(t, simulateQueue(t, newQueuePlan(seed)))
+	}
+}

@@ -149,7 +149,8 @@ func (p *write) produceRest(ctx context.Context, b ports.Batch) error {
 	b = b.Copy()
 	b.Replace(accepted)
 	result, failed := p.producer.Produce(ctx, b), map[int]error{}
-	if result == nil || errors.Is(result, component.ErrNotSent) || errors.Is(result, component.ErrFenced) {
+	_, namesParts := errors.AsType[*component.PartErrors](result) // by their indexes among the due ones
+	if result == nil || !namesParts && (errors.Is(result, component.ErrNotSent) || errors.Is(result, component.ErrFenced)) {
 		return result
 	}
 	for at, i := range due {
