@@ -2,7 +2,6 @@ package worker
 
 import (
 	"strings"
-	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
@@ -20,7 +19,9 @@ type partProgress struct {
 	// layout identifies the receivers. Another receiver has none of the confirmed writes.
 	layout ports.Digest
 
-	mu sync.Mutex // guards the fields below, and orders the commits
+	// busy is a lock that guards the fields below, and orders the commits. It is a channel, because simulated time stands still while a
+	// goroutine waits for a mutex.
+	busy chan struct{}
 	// encoded counts the accepted writes of the table that need no further note. text is the current page.
 	encoded int
 	page    int
@@ -46,10 +47,14 @@ func newPartProgress(t *task) *partProgress {
 		id:      t.id,
 		table:   table,
 		layout:  ports.DigestOf(w.Policy.Layout),
+		busy:    make(chan struct{}, 1),
 		encoded: table.CountAccepted(),
 		page:    pages + 1,
 	}
 }
+
+func (p *partProgress) lock()   { p.busy <- struct{}{} }
+func (p *partProgress) unlock() { <-p.busy }
 
 // readProgress returns the text of all pages of a message, and their number.
 func readProgress(notes *noteTable, id string) (text string, pages int) {
@@ -78,8 +83,8 @@ func (p *partProgress) Confirm(part ports.PartName, write ports.Digest) {
 
 // Commit implements ports.Progress. It makes one attempt, because a full mirror may have no room until this message has ended.
 func (p *partProgress) Commit() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.lock()
+	defer p.unlock()
 	if p.ended || p.table.Len() > ports.MaxRecordedParts {
 		return
 	}
@@ -102,8 +107,8 @@ func (p *partProgress) Commit() {
 
 // isMirrored reports whether the mirror has every write that is confirmed so far.
 func (p *partProgress) isMirrored() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.lock()
+	defer p.unlock()
 	return !p.uncommitted && p.table.Len() < ports.MaxRecordedParts && p.encoded == p.table.CountAccepted()
 }
 
@@ -112,7 +117,7 @@ func (p *partProgress) end() {
 	if p == nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.lock()
+	defer p.unlock()
 	p.ended = true
 }
