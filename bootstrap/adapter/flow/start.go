@@ -184,7 +184,7 @@ func (m *Message) locate(r *Record, envelope *record.Envelope, l *Loaded) (err e
 		return err
 	}
 	if path := p.Rekeyed(l.Writers, b); path != "" {
-		if !m.isResumedByOperator(r) {
+		if m.origin.order == nil { // an earlier release may have been meant for another version of the file
 			return errors.New(RekeyedReason(path))
 		}
 		m.expose(ports.MaybeSent)

@@ -141,7 +141,16 @@ func (w *world) promote() {
 	m := newMaster(w, cluster.Term{Number: number, Node: []string{"a", "b"}[number%2]})
 	unlock := w.turn("PROMOTE")
 	w.master = m
+	var uncut []cluster.Entry
+	if w.mirror.table != nil {
+		uncut = w.mirror.table.Entries()
+	}
 	entries := w.mirror.beginTerm(m.term, int(w.draw("tail", "")%4))
+	for _, before := range uncut {
+		if e, _ := w.mirror.table.Entry(before.MessageID); e.State == cluster.EntryHeld && before.State != cluster.EntryHeld {
+			w.note(interrupted, e.MessageID) // a retry whose changes were all in the lost tail
+		}
+	}
 	for _, p := range w.Messages {
 		if w.Source == socket && old != nil && old.crashed && w.source.holders[p.Name] != nil && w.source.holders[p.Name].master == old && !w.mirror.knows(p.Name) {
 			w.note(unmirrored, p.Name)

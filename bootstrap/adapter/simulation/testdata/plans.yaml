@@ -606,3 +606,44 @@
   messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3}, {name: m4, bad: producer}, {name: m5}, {name: m6}]
   faults: 24
   events: {41: fail, 81: crash, 96: drop, 111: retry, 153: crash, 168: handover, 197: retry}
+
+# A returned message was routed. In its repeat, a new service splits a part off, which must keep its branch.
+- seed: 3935
+  source: sender
+  receiver: to_file
+  restamps: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "0", order-by: key, pool: "1", retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: split}], producer: {type: switch, name: router1, members: [{type: to_table, name: to}, {type: to_table, name: to1}]}}, {services: [{type: split}, {type: write3}], producer: {type: switch, name: router1, members: [{type: to_queue, name: to4, check: 1}, {type: to_table, name: to}, {type: fallback, name: router3, label: true, members: [{type: to_table, name: to1, server: 1}, {type: to_table, name: to3, label: true, check: 2}]}]}}, {services: [{type: split}, {type: write3, revision: 1}], producer: {type: switch, name: router1, members: [{type: to_queue, name: to4, check: 1}, {type: to_table, name: to}, {type: fallback, name: router3, label: true, members: [{type: to_table, name: to1, server: 1, check: 1}, {type: to_table, name: to3, label: true, check: 4}]}]}}, {services: [{type: split}, {type: write3, revision: 1}], producer: {type: switch, name: router1, members: [{type: to_queue, name: to4, server: 1, check: 1}, {type: to_table, name: to}, {type: fallback, name: router3, label: true, members: [{type: switch, name: router8, label: true, check: 1, members: [{type: to_table, name: to1, server: 1, check: 1}, {type: to_queue, name: to8, label: true, check: 3}]}, {type: to_table, name: to3, label: true, check: 4}]}]}}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: producer}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}]}, {name: m4, lines: [{name: m4.0, bad: producer}, {name: m4.1}, {name: m4.2}, {name: m4.3}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}, {name: m6.3}]}]
+  faults: 24
+  events: {6: standby, 36: full, 38: deploy, 56: deploy, 134: correct, 136: correct, 147: deploy, 193: restart}
+  keys: {m0: k2, m1: k1, m2: k1, m3: k1, m4: k2, m5: k0, m6: k0}
+
+# An operator has released a message. A later deployment would give its write another key.
+- seed: 7263
+  source: sender
+  receiver: to_queue
+  restamps: true
+  groups: true
+  ahead: true
+  settings: {max-takeovers: "2", order-by: key, pool: "1"}
+  releases: [{services: [{type: split}, {type: now0}], producer: {type: to_table, name: to}}, {services: [{type: split}, {type: now0, revision: 1}], producer: {type: all, name: router1, members: [{type: to_table, name: to1}, {type: to_queue, name: to3, check: 2}, {type: to_table, name: to}, {type: to_queue, name: to2, label: true, check: 2}]}}, {services: [{type: split}, {type: now0, revision: 2}], producer: {type: all, name: router1, members: [{type: to_table, name: to1}, {type: to_queue, name: to3, check: 2}, {type: to_table, name: to}, {type: to_queue, name: to2, label: true, server: 1, check: 2}]}}, {services: [{type: split}, {type: now0, revision: 3}], producer: {type: all, name: router1, members: [{type: to_table, name: to1, check: 1}, {type: to_queue, name: to3, check: 2}, {type: to_table, name: to}, {type: to_queue, name: to2, label: true, server: 1, check: 2}]}}, {services: [{type: split}, {type: now0, revision: 4}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_queue, name: to2, label: true, server: 1, check: 2}, {type: to_queue, name: to3, check: 3}, {type: to_table, name: to1, check: 1}]}}, {services: [{type: split}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_queue, name: to2, label: true, server: 1, check: 3}, {type: to_queue, name: to3, check: 3}, {type: to_table, name: to1, check: 1}]}}, {services: [{type: split}, {type: now8}], producer: {type: all, name: router1, members: [{type: to_table, name: to, server: 1}, {type: to_queue, name: to2, label: true, server: 3, check: 3}, {type: to_queue, name: to3, check: 3}, {type: to_table, name: to1, check: 1}]}}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}]}, {name: m6, lines: [{name: m6.0}]}]
+  faults: 24
+  events: {3: deploy, 16: handover, 34: deploy, 61: deploy, 74: full, 75: retry, 99: restart, 100: deploy, 111: retry, 117: deploy, 118: correct, 150: retry}
+  keys: {m0: k1, m1: k0, m2: k1, m3: k2, m4: k0, m5: k2, m6: k2}
+
+# The master crashes after the write of a retry, and the mirror still has the message as failed.
+- seed: 8151
+  source: folder
+  receiver: to_folder
+  groups: true
+  ahead: true
+  settings: {max-takeovers: "2", order-by: key, pool: "1", retry: '{max: 0, steps: producer}'}
+  releases: [{services: [{type: map0}, {type: map1, unnamed: true}]}]
+  messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3}]
+  faults: 24
+  events: {5: retry, 8: crash, 18: handover, 34: crash, 61: retry, 93: retry, 117: handover}
+  keys: {m0: k2, m1: k2, m2: k2, m3: k2}
+  maxwaiting: 1

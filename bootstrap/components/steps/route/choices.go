@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -85,12 +86,35 @@ func (r reference) isIn(branch *steptree.Step) bool {
 }
 
 func loadChoices(notes ports.Notes, step *steptree.Step, batch *message.Batch) *choices {
-	c := &choices{notes: notes, key: step.ID + " " + batch.Meta(ports.MetaMessageID), branches: step.Branches, batch: batch, byPlace: map[int]choice{}}
+	c := &choices{notes: notes, key: noteKey(step, batch.Meta(ports.MetaMessageID)), branches: step.Branches, batch: batch, byPlace: map[int]choice{}}
 	c.byKey, c.keys = map[string]choice{}, keysOf(batch)
 	if notes == nil {
 		return c
 	}
-	for line := range strings.Lines(notes.Get(c.key)) {
+	note := notes.Get(c.key)
+	if c.parse(note); note == "" {
+		c.inherit(step, batch.Meta(ports.MetaMessageID))
+	}
+	return c
+}
+
+// inherit takes the choices for a part that a service has split off a message which an earlier attempt had already routed.
+func (c *choices) inherit(step *steptree.Step, id string) {
+	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(part.Parent) {
+		parent := choices{byPlace: map[int]choice{}, byKey: map[string]choice{}}
+		parent.parse(c.notes.Get(noteKey(step, part.Parent)))
+		for _, key := range c.keys {
+			if chosen, found := parent.byKey[key]; found && len(c.byKey[key].branches) == 0 {
+				c.byKey[key] = chosen
+			}
+		}
+	}
+}
+
+func noteKey(step *steptree.Step, messageID string) string { return step.ID + " " + messageID }
+
+func (c *choices) parse(note string) {
+	for line := range strings.Lines(note) {
 		words := strings.Fields(line)
 		for i := 2; i < len(words); i++ {
 			number, digest, _ := strings.Cut(words[i], ":")
@@ -101,7 +125,6 @@ func loadChoices(notes ports.Notes, step *steptree.Step, batch *message.Batch) *
 			}
 		}
 	}
-	return c
 }
 
 // get returns the branches that were chosen for a part; none if the part was edited or one of them was removed. changed is set if the part
