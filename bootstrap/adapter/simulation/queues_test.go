@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -134,6 +135,11 @@ func (o queueOperator) deployQueue(m *master) {
 		return n
 	}
 	o.flights(m)
+	// An edited file may have left misfits, which show only once the members are loaded.
+	for slices.Contains(slices.Collect(maps.Values(o.Events)), "replace") && len(m.adapter.Queues()) == 0 && !m.isDead() {
+		time.Sleep(100 * time.Millisecond)
+		o.turn("LOADED?")()
+	}
 	before, release := misfits(), o.release
 	o.changeFile(o.choose("release", len(o.Queue.Rules)))
 	ctx, cancel := context.WithTimeout(m.ctx, time.Second)
