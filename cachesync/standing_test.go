@@ -594,9 +594,7 @@ func TestStandbyJoinsAfterTheMasterHasStoredTheSet(t *testing.T) {
 		net.disks["a"], net.disks["b"] = newDisk(), newDisk()
 		defer net.stop()
 		a := net.start("a")
-		if _, err := a.Lead(t.Context(), term(1, "a")); err != nil {
-			t.Fatal(err)
-		}
+		lead(t, a, 1)
 		time.Sleep(time.Second)
 		a.store.stuck.Store(true)
 		b := net.start("b")

@@ -92,7 +92,8 @@ func loadChoices(notes ports.Notes, step *steptree.Step, batch *message.Batch) *
 		return c
 	}
 	note := notes.Get(c.key)
-	if c.parse(note); note == "" {
+	c.parse(note)
+	if note == "" {
 		c.inherit(step, batch.Meta(ports.MetaMessageID))
 	}
 	return c
