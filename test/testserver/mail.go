@@ -221,6 +221,7 @@ func (s *MailServer) Put(name string, mail []byte) error {
 }
 
 // Files returns the files of the mails in a folder of a user; "" is the inbox. Their names end with their flags, such as ":2,S" for \Seen.
+// They are not in the order of their arrival.
 func (s *MailServer) Files(name, folder string) []string {
 	if folder != "" {
 		folder = "." + folder

@@ -9,6 +9,7 @@ import (
 	"mime/multipart"
 	"net/mail"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -136,8 +137,10 @@ func tryMail(r *recipe) {
 	})
 	binaries, err := built()
 	must(r.t, err)
+	sample := filepath.Join(r.t.TempDir(), "sample.eml")
+	must(r.t, os.WriteFile(sample, []byte(r.edited("sample")), 0o600))
 	for command, want := range map[string]string{
-		"try mail '" + dovecot.Files("orders", "Processed")[2] + "'": "Totals of orders.csv", "test-connection -o json": `"ok"`,
+		"try mail '" + sample + "'": "Totals of orders.csv", "test-connection -o json": `"ok"`,
 	} {
 		if out := r.run(binaries.Bootstrap + " " + command); !strings.Contains(out, want) {
 			r.t.Errorf("%s prints %s", command, out)
