@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -239,6 +240,36 @@ func TestRepeatAfterARetry(t *testing.T) {
 	s.retryAll()
 	s.expect("k1", "one", "200")
 	s.expect("k1", "two", keyReused)
+}
+
+// One part has failed, and the receiver was away for the others. The repeat delivers those, and succeeds only with the failed part.
+func TestRepeatContinuesBesideAFailedPart(t *testing.T) {
+	for name, repaired := range map[string]bool{"still failed": false, "delivered since": true} {
+		t.Run(name, func(t *testing.T) {
+			check, to := newBackend(t, 422, func() {}), newBackend(t, 503, func() {})
+			s := openShop(t, plainServer, "acknowledge: late", "producer: {http: {timeout: 1m, retries: 0, url: '"+to.url+"'}}",
+				`services: [{unarchive: {format: lines}}, {switch: [{check: 'content() == "odd"', processors: [{http: {url: '`+check.url+`'}}]}]}]`)
+			s.expect("k1", "one\nodd", "502")
+			check.answerWith(200)
+			to.answerWith(200)
+			if !repaired {
+				s.expect("k1", "one\nodd", "422")
+				s.expect("k1", "one\nodd", "422")
+			}
+			failed, err := s.FailedMessages(t.Context())
+			must(t, err)
+			for _, f := range failed {
+				if record.IsPart(f.MessageID) {
+					_, err := s.RetryFailed(within(t), f.MessageID)
+					must(t, err)
+				}
+			}
+			s.expect("k1", "one\nodd", "200")
+			if seen := to.answerWith(200); strings.Count(seen, "] one\n") != 1 || strings.Count(seen, "map[") != 2 {
+				t.Errorf("the receiver has got %s", seen)
+			}
+		})
+	}
 }
 
 func (s *shop) retryAll() {

@@ -121,7 +121,7 @@ func (a admission) recognize(parts int, known *Known) {
 			return
 		}
 		if known.Status == OnHold {
-			a.await(Resume{Step: known.Record.Step}, func(Event) { a.resume(&known.Record) })
+			a.endHold(&known.Record)
 			return
 		}
 		if known.Record.Payload == nil { // it could not be encoded
@@ -155,7 +155,7 @@ func (a admission) recognize(parts int, known *Known) {
 		a.note(NoteAlreadyStored, nil)
 		if a.policy.Source.Sender == SenderWantsResult {
 			a.repeatResult(first)
-			a.origin.senderError = cmp.Or(a.origin.senderError, a.storedFailure())
+			a.origin.senderError = cmp.Or(a.origin.senderError, a.earlierFailure(errStored))
 		}
 		a.acknowledge(Outcome{Kind: Repeated})
 		return
@@ -167,12 +167,19 @@ func (a admission) recognize(parts int, known *Known) {
 	a.acknowledge(Outcome{Kind: Repeated})
 }
 
-// storedFailure returns the failure for the repeat of a stored message whose receipt has none.
-func (a admission) storedFailure() error {
-	if a.policy.Endless() { // such a workflow stores only refused content
-		return &component.ContentError{Err: errStored}
-	}
-	return errStored
+// endHold continues a held message for its delivery. If a stop comes first, the message stays held, or the next delivery would start over.
+func (a admission) endHold(r *Record) {
+	a.awaitAny(Resume{Step: r.Step}, func(e Event) {
+		switch e.Result {
+		case Halted:
+			a.emit(Rest{Status: OnHold, Record: *r, Unchanged: true})
+			a.giveBack(Outcome{Kind: Left, Err: e.Err})
+		case DropOrdered:
+			a.interrupt(e)
+		default:
+			a.resume(r)
+		}
+	})
 }
 
 func (a admission) acknowledgesEarly() bool {

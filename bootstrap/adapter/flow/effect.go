@@ -21,6 +21,8 @@ type (
 		Record Record
 		// StoreOnly says that the mirror does not have the message.
 		StoreOnly bool
+		// Unchanged says that the Record is the one that the table had, with its payload.
+		Unchanged bool
 	}
 	// PutBack makes a message wait as it did before an operator sent it. Parts is its share of the parts in flight. With AfterServices
 	// the last snapshot replaces the message in the store; see freezing.keepsProgress.

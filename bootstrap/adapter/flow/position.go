@@ -51,6 +51,14 @@ func (m *Message) work() {
 		m.hold(ReasonAmbiguous)
 		return
 	}
+	if m.mayInheritFailure() {
+		m.inheritFailure(m.beginSteps)
+		return
+	}
+	m.beginSteps()
+}
+
+func (m *Message) beginSteps() {
 	if m.at.resumed && m.at.next < len(m.policy.Services) && m.IsRecallable() {
 		m.recall(0)
 		return

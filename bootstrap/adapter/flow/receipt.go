@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
@@ -48,6 +49,39 @@ func (m *Message) recordResult(result record.Receipt, then func()) {
 		m.entry.receipt = result
 		then()
 	})
+}
+
+// mayInheritFailure reports whether an earlier attempt has split off parts whose failure the sender has to get.
+func (m *Message) mayInheritFailure() bool {
+	if len(m.children.known) == 0 || m.policy.Source.Sender != SenderWantsResult || !record.AllowsFrozen(m.facts.Format) {
+		return false
+	}
+	// The numbers of renumbered parts are not those in their ids, so their delivery could not end the failure.
+	return len(m.children.renumbered) == 0 && !slices.ContainsFunc(m.policy.Errors.Handlers, func(h Handler) bool { return h.Answers })
+}
+
+// inheritFailure keeps that failure, unless an operator has delivered the parts since.
+func (m *Message) inheritFailure(then func()) {
+	var ids []string
+	for _, part := range m.children.known.IDs(m.id) {
+		ids = append(ids, part.String())
+	}
+	m.await(CheckDelivered{IDs: ids}, func(e Event) {
+		if e.Result == Failed {
+			m.origin.senderError = m.earlierFailure(errPartFailed)
+		}
+		then()
+	})
+}
+
+var errPartFailed = errors.New("a part has failed in an earlier attempt, though the others may have come to their end")
+
+// earlierFailure returns the failure for a sender when no receipt has its kind.
+func (m *Message) earlierFailure(why error) error {
+	if m.policy.Endless() { // such a workflow stores only refused content
+		return &component.ContentError{Err: why}
+	}
+	return why
 }
 
 // partError is the failure of a message of which one part has failed. number counts from 1.

@@ -71,5 +71,5 @@ func (d departure) awaitsRepeatAfterReply() bool {
 // continueRequest ends the hold of a message for its repeat.
 func (a admission) continueRequest(r *Record) {
 	a.origin.repeats, a.origin.unverified = true, a.matchSender(record.Receipt(r.Receipt)) == senderUncertain
-	a.await(Resume{Step: r.Step}, func(Event) { a.resume(r) })
+	a.endHold(r)
 }

@@ -71,6 +71,11 @@ type (
 	}
 	// ReadReceipt fills Receipt with that of a finished message.
 	ReadReceipt struct{ local }
+	// CheckDelivered has the result Failed unless each of these split-off parts is known to have reached the end of its workflow.
+	CheckDelivered struct {
+		local
+		IDs []string
+	}
 	// WriteReceipt replaces the receipt of the message. Without Wait, the next commit covers that.
 	WriteReceipt struct {
 		commit

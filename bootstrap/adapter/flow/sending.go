@@ -163,7 +163,7 @@ func (s *sending) sent(e Event, try int) {
 	s.close(Close{Span: SpanTrial})
 	s.attempted, s.onlyResponded = e.Attempted, e.OnlyResponded && s.cursor.isWhole() && len(s.payload.Shape.Sizes) == 1
 	s.merge(ports.Writes{Here: e.Attempted})
-	s.failures.refused = false
+	s.failures.refused = s.failures.refused && !e.Attempted
 	s.cursor.alone = e.Err != nil && !component.IsContent(e.Err)
 	switch {
 	case e.interrupted():

@@ -195,7 +195,10 @@ func (m *Message) locate(r *Record, envelope *record.Envelope, l *Loaded) (err e
 	}
 	if b.Route != p.Route.String() { // the table has counted other services
 		m.merge(ports.Writes{Services: ports.AllServices})
-		m.at.revisits = r.Writes().Whole > ports.NotSent && (len(b.remaining()) == 1 || failed && r.Failed().ErrorStep == p.Producer)
+	}
+	if b.Route != p.Route.String() || b.Skipped > 0 { // a rollback may have restored services that the message has left out
+		wasAtProducer := len(b.remaining()) == 1+b.Skipped || failed && r.Failed().ErrorStep == p.Producer
+		m.at.revisits = r.Writes().Whole > ports.NotSent && wasAtProducer
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	// An edit may have moved other parts to the known positions, so the steps get new numbers. The next service records them. That also

@@ -160,6 +160,7 @@ func (m *master) noteStart() {
 		return
 	}
 	w.starts++
+	m.opened = true
 	for _, e := range w.mirror.table.Entries() {
 		if !ports.IsMark(e.MessageID) && e.State != cluster.EntryHeld {
 			w.note(interrupted, e.MessageID)

@@ -25,6 +25,8 @@ type master struct {
 	ctx     context.Context // the lifetime of the gate
 	cancel  context.CancelFunc
 	crashed bool
+	// opened says that its workflow has started.
+	opened bool
 	// leader is set for a standby, which has no adapter. A crash at one of its calls is that of both nodes.
 	leader *master
 	// waiting has the messages whose senders wait for this master.

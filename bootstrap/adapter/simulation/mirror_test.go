@@ -91,8 +91,9 @@ func (m *master) send(op cluster.Op) func(context.Context) (done bool, err error
 	}
 	op.Time = time.Now().Truncate(time.Millisecond)
 	w.logStored(op)
-	if e, found := w.mirror.table.Entry(op.MessageID); found && op.Kind == cluster.OpHeld && e.State != cluster.EntryHeld && e.Position.Term != m.term {
-		w.note(interrupted, op.MessageID) // the takeover holds it before its workflow starts
+	isHold := op.Kind == cluster.OpHeld || op.Kind == cluster.OpStepped && !m.opened // a hold may first record the payload
+	if e, found := w.mirror.table.Entry(op.MessageID); found && isHold && e.State != cluster.EntryHeld && e.Position.Term != m.term {
+		w.note(interrupted, op.MessageID) // the takeover or an operator holds it before its workflow starts
 	}
 	verdict, invalid := w.mirror.table.Decide(&op)
 	if verdict == ledger.Accept {

@@ -95,13 +95,30 @@ func (l *Loop) currentReceipt(id string) (record.Receipt, error) {
 	if err != nil || len(parts) == 0 {
 		return receipt, err
 	}
-	for _, part := range parts {
-		its, err := l.currentReceipt(part)
-		if err != nil || its != record.DeliveredPart {
-			return receipt, err
-		}
+	if delivered, err := l.areDelivered(parts); !delivered {
+		return receipt, err
 	}
 	return receipt.WithoutResult(), nil
+}
+
+// areDelivered reports whether each of these split-off parts has reached the end of its workflow.
+func (l *Loop) areDelivered(parts []string) (bool, error) {
+	for _, part := range parts {
+		if its, err := l.currentReceipt(part); err != nil || its != record.DeliveredPart {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (l *Loop) checkDelivered(parts []string) flow.Event {
+	if l.term.Receipt == nil {
+		return flow.Event{Result: flow.Failed}
+	}
+	if delivered, err := l.areDelivered(parts); !delivered {
+		return flow.Event{Result: flow.Failed, Err: err}
+	}
+	return flow.Event{}
 }
 
 // inserted returns the result of a commit that adds a message to the mirror.

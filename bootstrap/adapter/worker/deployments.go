@@ -36,10 +36,8 @@ func (d deploymentNotes) newWriters(step int) []ports.Writer {
 	if !d.resumed || d.payload.Envelope.Route == "" {
 		return nil
 	}
-	known, positional := d.knownWriters(), record.IsPositional(d.payload.Format())
-	return slices.DeleteFunc(slices.Clone(d.policy.Writers[step]), func(w ports.Writer) bool {
-		return slices.ContainsFunc(known, func(k ports.Writer) bool { return w.SameKeys(k, positional) })
-	})
+	known := d.knownWriters()
+	return slices.DeleteFunc(slices.Clone(d.policy.Writers[step]), func(w ports.Writer) bool { return d.isAmong(known, w) })
 }
 
 func (d deploymentNotes) skippedKey() string {
@@ -76,5 +74,20 @@ func (d deploymentNotes) update(step int) error {
 	if len(added) == 0 {
 		return nil
 	}
-	return d.notes.Set(record.WritersNote, record.EncodeWriters(slices.Concat(d.knownWriters(), added)))
+	return d.notes.Set(record.WritersNote, record.EncodeWriters(d.withoutReplaced(slices.Concat(d.knownWriters(), added))))
+}
+
+// withoutReplaced leaves out the writers whose receiver now gets the message under other keys. A return to their keys is then a change too.
+func (d deploymentNotes) withoutReplaced(known []ports.Writer) []ports.Writer {
+	own := slices.Concat(d.policy.Writers...)
+	return slices.DeleteFunc(slices.Clone(known), func(old ports.Writer) bool {
+		successors := slices.DeleteFunc(slices.Clone(own), func(w ports.Writer) bool { return w.Receiver != old.Receiver })
+		isPending := slices.ContainsFunc(successors, func(w ports.Writer) bool { return !d.isAmong(known, w) })
+		return len(successors) > 0 && !isPending && !d.isAmong(successors, old)
+	})
+}
+
+func (d deploymentNotes) isAmong(all []ports.Writer, w ports.Writer) bool {
+	positional := record.IsPositional(d.payload.Format())
+	return slices.ContainsFunc(all, func(other ports.Writer) bool { return w.SameKeys(other, positional) })
 }

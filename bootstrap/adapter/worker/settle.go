@@ -77,6 +77,10 @@ func (s *settler) removeStored() {
 func (s *settler) rest(e *flow.Rest) {
 	l := s.loop
 	w := inflight.Waiting{Record: e.Record, Status: e.Status, StoreOnly: e.StoreOnly}
+	if e.Unchanged {
+		l.term.Table.Put(w)
+		return
+	}
 	if w.WorkflowID, w.Received = l.Workflow.Config.ID, s.progress.received(); s.record != nil {
 		w.Arrival = s.record.Arrival
 	}

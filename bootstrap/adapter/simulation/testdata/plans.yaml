@@ -647,3 +647,89 @@
   events: {5: retry, 8: crash, 18: handover, 34: crash, 61: retry, 93: retry, 117: handover}
   keys: {m0: k2, m1: k2, m2: k2, m3: k2}
   maxwaiting: 1
+
+# A part has failed, and the sender's repeat continues the others.
+- seed: 4843
+  source: sender
+  receiver: to_folder
+  restamps: true
+  gathers: true
+  ahead: true
+  settings: {max-takeovers: "1", pool: "2", window: "3"}
+  releases: [{services: [{type: now}, {type: batches}, {type: call0, unnamed: true}, {type: reply}, {type: filter1, checkpoint: true}, {type: again}], producer: {type: to_table, name: to}}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: call0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0, bad: call0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}]
+  faults: 24
+  events: {13: full, 70: drop, 111: correct}
+  full: 20s
+
+# An operator fails a refused message just before its on-error gets it.
+- seed: 8289
+  source: folder
+  receiver: to_table
+  settings: {max-takeovers: "1", on-error: '{errors: {}}', pool: "1", retry: '{max: 0, steps: producer}'}
+  releases: [{}]
+  messages: [{name: m0, bad: producer}, {name: m1}, {name: m2}, {name: m3}, {name: m4}, {name: m5, bad: producer}, {name: m6}, {name: m7}]
+  events: {5: fail, 6: correct, 12: drop, 146: crash, 213: fail}
+  memory: 2048
+
+# An operator fails an interrupted message while its workflow is stopped.
+- seed: 11349
+  source: folder
+  receiver: to_queue
+  groups: true
+  ahead: true
+  settings: {max-takeovers: "1", order-by: key, pool: "2", retry: '{max: 1, steps: all}'}
+  releases: [{services: [{type: split}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}]}]
+  events: {3: crash, 9: retry, 17: standby, 24: crash, 28: drop, 80: restart, 86: fail, 88: crash}
+  keys: {m0: k0, m1: k0, m2: k1}
+  maxwaiting: 1
+
+# A rollback restores a service after the producer has got the parts.
+- seed: 18996
+  source: folder
+  receiver: to_table
+  inturn: true
+  settings: {acknowledge: late, max-takeovers: "1", on-error: store, pool: "1", retry: '{max: 2, steps: producer}', window: "3"}
+  releases: [{services: [{type: split}]}, {services: [{type: split}, {type: now3, unnamed: true, checkpoint: true}]}, {services: [{type: split}, {type: now3, unnamed: true, checkpoint: true}, {type: call4, unnamed: true}]}, {services: [{type: split}, {type: now3, revision: 1, unnamed: true, checkpoint: true}, {type: call4, unnamed: true}]}, {services: [{type: split}, {type: now3, revision: 1, unnamed: true, checkpoint: true}, {type: call4, revision: 1, unnamed: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1, bad: producer}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1, bad: producer}, {name: m7.2}]}]
+  faults: 24
+  events: {4: deploy, 6: deploy, 58: deploy, 76: deploy, 165: restart, 206: retry, 225: retry}
+  full: 20s
+
+# A deployment stops the workflow just as a sender repeats a held request.
+- seed: 23233
+  source: sender
+  receiver: to_queue
+  inturn: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "0", on-error: source, pool: "2", window: "1"}
+  releases: [{services: [{type: split}, {type: write0, unnamed: true}, {type: now1, unnamed: true}, {type: write2}]}, {services: [{type: split}, {type: write0, unnamed: true}, {type: write2}, {type: now1, unnamed: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}, {name: m3.3}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}]
+  faults: 12
+  events: {9: retry, 12: standby, 102: correct, 126: deploy}
+  memory: 2048
+
+# A member that has accepted a part gets a new key and a new member before it.
+- seed: 26317
+  source: sender
+  receiver: to_table
+  inturn: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "1", on-error: store, pool: "2"}
+  releases: [{services: [{type: split}], producer: {type: switch, name: router1, members: [{type: all, name: router2, label: true, members: [{type: to_queue, name: to2, check: 3}, {type: to_table, name: to}]}, {type: to_table, name: to1, label: true}]}}, {services: [{type: split}, {type: filter3, unnamed: true}], producer: {type: switch, name: router1, members: [{type: all, name: router2, label: true, members: [{type: to_queue, name: to2, check: 3}, {type: to_table, name: to}]}, {type: all, name: router3, members: [{type: to_queue, name: to3, check: 4}, {type: to_table, name: to1, label: true}]}]}}, {services: [{type: split}, {type: filter3, revision: 1, unnamed: true}], producer: {type: switch, name: router1, members: [{type: all, name: router2, label: true, members: [{type: to_queue, name: to6, check: 3}, {type: to_queue, name: to2, server: 1, check: 3}, {type: to_table, name: to}]}, {type: all, name: router3, members: [{type: to_queue, name: to3, check: 4}, {type: to_table, name: to1, label: true}]}]}}, {services: [{type: split}, {type: filter3, revision: 1, unnamed: true}], producer: {type: switch, name: router1, members: [{type: all, name: router2, label: true, members: [{type: to_queue, name: to6, check: 3}, {type: to_queue, name: to2, server: 1, check: 3}, {type: to_table, name: to}]}, {type: all, name: router3, members: [{type: all, name: router7, label: true, check: 4, members: [{type: to_queue, name: to3, check: 4}, {type: to_table, name: to7, check: 2}]}, {type: to_table, name: to1, label: true}]}]}}, {services: [{type: split}], producer: {type: switch, name: router1, members: [{type: all, name: router3, members: [{type: to_table, name: to8}, {type: all, name: router7, label: true, check: 4, members: [{type: to_queue, name: to3, server: 1, check: 4}, {type: to_table, name: to7, check: 2}]}, {type: to_table, name: to1, label: true}]}, {type: all, name: router2, label: true, members: [{type: to_queue, name: to6, check: 3}, {type: to_queue, name: to2, server: 1, check: 3}, {type: to_table, name: to}]}]}}, {services: [{type: split}, {type: map7}], producer: {type: switch, name: router1, members: [{type: all, name: router3, members: [{type: to_table, name: to8}, {type: all, name: router7, label: true, check: 4, members: [{type: to_queue, name: to3, server: 1, check: 4}, {type: to_table, name: to7, check: 2}]}, {type: to_table, name: to1, label: true}]}, {type: all, name: router2, label: true, members: [{type: to_queue, name: to6, check: 3}, {type: to_queue, name: to2, server: 1, check: 3}, {type: to_table, name: to}, {type: to_table, name: to11, label: true, check: 1}]}]}}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: producer}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}]
+  events: {44: retry, 48: deploy, 67: deploy, 74: deploy, 79: retry, 108: correct, 120: crash, 123: deploy, 136: deploy, 139: fail}
+
+# A message is written under a second key, and a deployment restores its first.
+- seed: 19042
+  source: folder
+  receiver: to_queue
+  groups: true
+  settings: {max-takeovers: "1", on-error: '{errors: {}}', order-by: key, pool: "1"}
+  releases: [{services: [{type: split}, {type: now0, unnamed: true}, {type: now1, unnamed: true}, {type: call2, unnamed: true}], producer: {type: to_table, name: to}}, {services: [{type: split}, {type: now0, unnamed: true}, {type: call2, unnamed: true}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_table, name: to1, check: 1}, {type: to_table, name: to2, label: true, check: 1}]}}, {services: [{type: split}, {type: now0, unnamed: true}, {type: now4}, {type: call2, unnamed: true}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_table, name: to2, label: true, check: 1}, {type: to_table, name: to1, check: 1}]}}, {services: [{type: split}, {type: now0, unnamed: true}, {type: now4}, {type: call2, revision: 1, unnamed: true}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_table, name: to2, label: true, server: 1, check: 2}, {type: to_table, name: to1, server: 1, check: 1}]}}, {services: [{type: split}, {type: now0, unnamed: true}, {type: now4, revision: 1}, {type: call2, revision: 1, unnamed: true}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_table, name: to2, label: true, server: 1, check: 2}, {type: switch, name: router7, label: true, check: 1, members: [{type: to_table, name: to7, label: true, check: 1}, {type: to_table, name: to1, server: 1, check: 1}]}]}}, {services: [{type: split}, {type: now0, unnamed: true}, {type: now4, revision: 2}, {type: call2, revision: 1, unnamed: true}], producer: {type: all, name: router1, members: [{type: switch, name: router9, members: [{type: to_table, name: to9, label: true, check: 3}, {type: to_table, name: to}]}, {type: to_table, name: to2, label: true, server: 1, check: 2}, {type: switch, name: router7, label: true, check: 1, members: [{type: to_table, name: to7, label: true, check: 1}, {type: to_table, name: to1, server: 2, check: 1}]}]}}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0, bad: producer}, {name: m4.1, bad: producer}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1, bad: producer}, {name: m5.2, bad: call2}, {name: m5.3}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1, bad: call2}, {name: m6.2}, {name: m6.3, bad: producer}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1}, {name: m7.2}]}]
+  events: {2: deploy, 24: deploy, 61: full, 69: deploy, 91: deploy, 98: retry, 138: deploy, 146: retry, 157: crash, 169: drop}
+  memory: 2048
+  keys: {m0: k1, m1: k2, m2: k1, m3: k1, m4: k1, m5: k2, m6: k1, m7: k1}
+  maxwaiting: 1

@@ -185,6 +185,8 @@ type groupPart struct {
 	Row
 	// passed is the last component.Receipt.Accepted. It includes the members that the producer has skipped.
 	passed int
+	// marked says that the part had the mark possible-duplicate when the group first got it.
+	marked bool
 }
 
 // receipt returns the row of a part as the producer sees it.
@@ -194,7 +196,7 @@ func (g *group) receipt(p *groupPart) *component.Receipt {
 		if i == receipt.Accepted && p.State(i) == ports.Accepted {
 			receipt.Accepted++
 		}
-		if p.Marks(i) {
+		if p.Marks(i) || p.marked && i >= receipt.Accepted { // a member behind a new one repeats an accepted write, perhaps under a new key
 			receipt.Exposed = i + 1
 		}
 	}
@@ -214,7 +216,7 @@ func (g *group) rows(ctx context.Context, batch ports.Batch) ([]*groupPart, erro
 	}
 	for i, p := range kept {
 		if p.table == nil { // the rows do not show which members the earlier attempts have reached
-			if p.Row = g.members.Row(ctx, batch, i); marked {
+			if p.Row, p.marked = g.members.Row(ctx, batch, i), marked; marked {
 				p.raise(len(g.members), ports.MaybeSent)
 			} else if ports.CallOf(ctx).Writes.Unanswered {
 				p.raise(len(g.members), ports.InDoubt)
