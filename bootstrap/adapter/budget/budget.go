@@ -13,6 +13,7 @@
 //
 // A message that is unfinished after ten seconds is usually waiting for a receiver, and needs far less than Overhead times its size.
 // From then on the measured heap counts in its place. So a stuck workflow blocks the others only if it really holds half of the memory.
+// Even then it does not block an operator's retry.
 package budget
 
 import (
@@ -270,7 +271,7 @@ func (b *Budget) grantLocked(q request) bool {
 	r := q.reservation
 	switch {
 	case r.overdrawn || b.fitsLocked(q):
-	case q.grows && (b.overdrawn == 0 || b.recentOverdrawn == 0 && b.heapHasRoomLocked(q)):
+	case q.grows && (b.overdrawn == 0 || b.recentOverdrawn == 0 && (r.urgent || b.heapHasRoomLocked(q))):
 		b.retireLocked(r)
 		r.overdrawn = true
 		b.overdrawn++

@@ -14,6 +14,8 @@ type Reservation struct {
 	bytes, small int64
 	// overdrawn is set once it has grown beyond the capacity. It never waits again until it is released.
 	overdrawn bool
+	// urgent is set from Urge until the release.
+	urgent bool
 	// element is its place in budget.recent, nil if it is not there. since is when it was put there.
 	element *list.Element
 	since   time.Time
@@ -29,6 +31,17 @@ func (r *Reservation) Grow(ctx context.Context, bytes int64) error {
 		return nil
 	}
 	return r.budget.acquire(ctx, r, bytes, false)
+}
+
+// Urge lets the message grow although stuck messages hold the memory. It is for an operator's retry: those may be waiting for the room that
+// it frees in the store.
+func (r *Reservation) Urge() {
+	if r == nil {
+		return
+	}
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	r.urgent = true
 }
 
 // Release returns all bytes to the budget. Calling it again does nothing.
@@ -83,6 +96,7 @@ func (r *Reservation) clearLocked() {
 		b.overdrawn--
 	}
 	r.bytes, r.small, r.overdrawn, r.grown, r.verified, r.refused = 0, 0, false, 0, 0, time.Time{}
+	r.urgent = false
 }
 
 type reservationKey struct{}

@@ -145,6 +145,7 @@ func (s *sending) send(try int) {
 		Cause: s.cause, Batch: s.cursor.batch, ID: record.BatchID(s.id, s.cursor.batch+1, s.keys.format), Identity: s.keys.identity(s.at.route, len(s.policy.Services)),
 		Duplicate: s.writes.Whole.Marks(!s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
 	}
+	r.Duplicate = r.Duplicate || s.isOnError() && s.isInterruptedPart()
 	r.Partial = !s.cursor.isWhole()
 	r.Exact = r.Exact && !s.isOnError()
 	switch {

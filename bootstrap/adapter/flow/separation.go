@@ -151,6 +151,12 @@ func (s *separation) reportTo(parent *Message) Outcome {
 	return end.Outcome
 }
 
+// isInterruptedPart reports whether the message is a part that continues after a stop. Its parent continues too, and may have gone to an
+// on-error as it was before the split.
+func (m *Message) isInterruptedPart() bool {
+	return m.at.resumed && record.IsPart(m.id) && !m.origin.isFromStore()
+}
+
 // finishParts records the parts that an on-error has taken as done. Until the mirror has their parent without them, their entries are how
 // the next master knows to leave them out.
 func (m *Message) finishParts(contained bool) {

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -143,14 +144,15 @@ func (w *world) promote() {
 	m := newMaster(w, cluster.Term{Number: number, Node: []string{"a", "b"}[number%2]})
 	unlock := w.turn("PROMOTE")
 	w.master = m
-	var uncut []cluster.Entry
-	if w.mirror.table != nil {
-		uncut = w.mirror.table.Entries()
+	last := map[string]ledger.LogEntry{}
+	for _, e := range w.mirror.log {
+		last[e.Op.MessageID] = e
 	}
 	entries := w.mirror.beginTerm(m.term, int(w.draw("tail", "")%4))
-	for _, before := range uncut {
-		if e, _ := w.mirror.table.Entry(before.MessageID); e.State == cluster.EntryHeld && before.State != cluster.EntryHeld {
-			w.note(interrupted, e.MessageID) // a retry whose changes were all in the lost tail
+	for _, e := range entries {
+		change := last[e.MessageID]
+		if e.State == cluster.EntryHeld && change.Op.Kind != cluster.OpHeld && old != nil && change.Position.Term == old.term {
+			w.note(interrupted, e.MessageID) // a retry has begun, and the entry does not show it
 		}
 	}
 	for _, p := range w.Messages {

@@ -274,6 +274,9 @@ func (w *worker) pickUp(t *task) bool {
 // attach gives the worker a task. It returns false if the delivery has been refused instead.
 func (w *worker) attach(t *task) bool {
 	w.memory.Absorb(t.memory)
+	if t.retry != nil && t.retry.Order.From == flow.InStore {
+		w.memory.Urge()
+	}
 	if t.worker == nil {
 		if t.delivery == nil {
 			_ = budget.Grow(w.ctx, int64(len(t.record.Payload))) // if the workflow stops meanwhile, the first step notices that

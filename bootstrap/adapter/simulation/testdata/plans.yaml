@@ -733,3 +733,42 @@
   memory: 2048
   keys: {m0: k1, m1: k2, m2: k1, m3: k1, m4: k1, m5: k2, m6: k1, m7: k1}
   maxwaiting: 1
+
+# A stop interrupts the split of a part, and then its whole parent goes to the on-error.
+- seed: 42369
+  source: sender
+  receiver: to_queue
+  restamps: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "1", on-error: '{errors: {}}', order-by: key, pool: "2"}
+  releases: [{services: [{type: batches}, {type: write0, unnamed: true}, {type: call1}, {type: now2, unnamed: true}]}, {services: [{type: batches}, {type: call1}, {type: now2, unnamed: true}]}, {services: [{type: batches}, {type: call1}, {type: call4, unnamed: true}, {type: now2, unnamed: true}]}, {services: [{type: batches}, {type: call1}, {type: call4, revision: 1, unnamed: true}, {type: now2, unnamed: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3, bad: call1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2, bad: producer}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}]}]
+  faults: 12
+  events: {13: restart, 20: standby, 29: deploy, 46: drop, 51: retry, 84: deploy, 90: deploy, 95: standby, 100: crash, 112: retry, 117: full}
+  keys: {m0: k0, m1: k2, m2: k1, m3: k1}
+
+# The master crashes after the write of a retry that has not changed the entry.
+- seed: 43052
+  source: folder
+  receiver: to_folder
+  inturn: true
+  ahead: true
+  settings: {max-takeovers: "0", order-by: key, pool: "4", retry: '{max: 0, steps: all}'}
+  releases: [{}]
+  messages: [{name: m0}, {name: m1}]
+  faults: 24
+  events: {10: retry, 25: full, 26: retry, 29: restart, 30: retry, 35: crash, 52: retry, 59: crash}
+  keys: {m0: k1, m1: k1}
+
+# A message holds the memory while it waits for room in the store, which only a retry can make.
+- seed: 44555
+  source: folder
+  receiver: to_table
+  groups: true
+  settings: {order-by: key, pool: "1"}
+  releases: [{services: [{type: split}, {type: now0}, {type: call1, unnamed: true}, {type: filter2, unnamed: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: call1}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3, bad: producer}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0, bad: call1}, {name: m3.1, bad: call1}, {name: m3.2}, {name: m3.3}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1}, {name: m7.2}, {name: m7.3}]}]
+  faults: 12
+  events: {39: crash, 83: full, 94: retry, 173: full, 183: correct, 198: retry, 217: full, 234: retry}
+  memory: 2048
+  keys: {m0: k0, m1: k0, m2: k2, m3: k1, m4: k0, m5: k2, m6: k1, m7: k2}
