@@ -209,6 +209,7 @@ func TestPartIsTriedAgainInItsPlace(t *testing.T) {
 }
 
 // A message that is taken over fails again in the same part, which is known by its id: in flight, in the store, or done.
+// A part in flight is marked, because its parent may have gone to the on-error whole.
 func TestPartsAfterTakeover(t *testing.T) {
 	part := entry("m!1.2", cluster.EntryReceived, "", "bad")
 	stored := part
@@ -233,8 +234,9 @@ func TestPartsAfterTakeover(t *testing.T) {
 					append(test.inFlight, entry("m", cluster.EntryReceived, "", "a|bad|c"))...)
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				got := w.number("produce files/w/on-error bad as m!1.2 error-step=check error=no good")
-				if got != test.onError || !w.has("produce files/w/producer a|c as m") {
+				marked := w.number("produce files/w/on-error bad as m!1.2 possible-duplicate=true error-step=check error=no good")
+				unmarked := w.number("produce files/w/on-error bad as m!1.2 error-step=check error=no good")
+				if marked != test.onError || unmarked != 0 || !w.has("produce files/w/producer a|c as m") {
 					t.Errorf("%q", w.calls())
 				}
 				if got := a.Status().Workflows[0].Account; got != test.account {
