@@ -13,7 +13,7 @@
 //
 // A message that is unfinished after ten seconds is usually waiting for a receiver, and needs far less than Overhead times its size.
 // From then on the measured heap counts in its place. So a stuck workflow blocks the others only if it really holds half of the memory.
-// Even then it does not block an operator's retry.
+// Even then an operator's retries proceed, one at a time.
 package budget
 
 import (
@@ -57,6 +57,8 @@ type Budget struct {
 	recentBytes int64
 	// overdrawn counts the reservations that have grown beyond the capacity, recentOverdrawn those of them that are recent.
 	overdrawn, recentOverdrawn int
+	// urged is the one overdrawn reservation that may ignore the measured heap, or nil; see Reservation.Urge.
+	urged *Reservation
 	// queue has the waiting requests: those of growing messages first, then those of new ones.
 	queue []*request
 	waits uint64
@@ -269,12 +271,16 @@ func (b *Budget) grantSmallLocked(q request) bool {
 // grantLocked grants a request from the capacity or beyond it, if possible.
 func (b *Budget) grantLocked(q request) bool {
 	r := q.reservation
+	ignoresHeap := r.urgent && b.urged == nil
 	switch {
 	case r.overdrawn || b.fitsLocked(q):
-	case q.grows && (b.overdrawn == 0 || b.recentOverdrawn == 0 && (r.urgent || b.heapHasRoomLocked(q))):
+	case q.grows && (b.overdrawn == 0 || b.recentOverdrawn == 0 && (ignoresHeap || b.heapHasRoomLocked(q))):
 		b.retireLocked(r)
 		r.overdrawn = true
 		b.overdrawn++
+		if ignoresHeap {
+			b.urged = r
+		}
 	case !q.grows && (b.used == b.small || b.recent.Len() == 0 && b.heapHasRoomLocked(q)):
 	default:
 		return false

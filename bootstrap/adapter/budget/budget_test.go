@@ -157,6 +157,36 @@ func TestSlowMessagesDoNotPileUp(t *testing.T) {
 	})
 }
 
+// A stuck message fills the heap, and an operator retries many large messages, each of which is slow.
+func TestRetriesPassAStuckMessageOneAtATime(t *testing.T) {
+	inBubble(t, func(b *testBudget) {
+		stuck := b.reserve(mib, 0)
+		defer stuck.Release()
+		if err := stuck.Grow(b.t.Context(), 100*mib); err != nil {
+			t.Fatal(err)
+		}
+		b.live.Store(600 * mib)
+		ctx, cancel := context.WithTimeout(b.t.Context(), time.Hour)
+		defer cancel()
+		var all sync.WaitGroup
+		var running atomic.Int32
+		for range 8 {
+			all.Go(func() {
+				r := b.Empty()
+				defer r.Release()
+				r.Urge()
+				err := Grow(With(ctx, r), 60*mib)
+				if n := running.Add(1); err != nil || n != 1 {
+					t.Errorf("%d retries at a time, error %v", n, err)
+				}
+				time.Sleep(2 * time.Minute)
+				running.Add(-1)
+			})
+		}
+		all.Wait()
+	})
+}
+
 func TestTotalGrowthIsRefusedOnlyIfItFillsTheHeap(t *testing.T) {
 	inBubble(t, func(b *testBudget) {
 		r := b.Empty()

@@ -34,7 +34,7 @@ func (r *Reservation) Grow(ctx context.Context, bytes int64) error {
 }
 
 // Urge lets the message grow although stuck messages hold the memory. It is for an operator's retry: those may be waiting for the room that
-// it frees in the store.
+// it frees in the store. Only one message at a time grows in this way, or slow retries would fill the memory.
 func (r *Reservation) Urge() {
 	if r == nil {
 		return
@@ -94,6 +94,9 @@ func (r *Reservation) clearLocked() {
 	b.small -= r.small
 	if r.overdrawn {
 		b.overdrawn--
+	}
+	if b.urged == r {
+		b.urged = nil
 	}
 	r.bytes, r.small, r.overdrawn, r.grown, r.verified, r.refused = 0, 0, false, 0, 0, time.Time{}
 	r.urgent = false
