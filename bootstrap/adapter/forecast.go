@@ -47,7 +47,7 @@ func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[
 		}
 		e, _ := record.ParseEnvelope(r.Codec.Envelope(payload)) // damage is reported when the message is loaded
 		if b.Route = e.Route; r.Table.Get(id).Status == flow.OnHold {
-			b.Writers = e.Writers
+			b.Writers = slices.Concat(e.Writers, r.NotedWriters(id))
 		}
 		all[id] = b
 	}

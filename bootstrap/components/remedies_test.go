@@ -1,11 +1,13 @@
 package components_test
 
 import (
+	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -70,6 +72,41 @@ func TestRemedyForAnEditAfterASplit(t *testing.T) {
 		if len(books.keysOf("3")) != 1 || len(books.keysOf("x")) != arrivals {
 			t.Errorf("after a %s of the part, the receiver has %q", command, books.keys)
 		}
+	}
+}
+
+// A released message is written under a second key, and held again by a master that has the first adapter file.
+func TestRemedyForAKeyThatChangesBack(t *testing.T) {
+	books := newKeyedReceiver(t, http.StatusGatewayTimeout)
+	web := fmt.Sprintf("{http: {url: %q, retries: 0}}", books.url)
+	first := workflowAt("0.7", keepsWaiting, fromFolder, "acknowledge: early", "producer: "+web)
+	second := strings.Replace(first, web, "{all: ["+web+"]}", 1)
+	w := run(t, first)
+	var id string
+	restartAndAwaitHold := func(file string) {
+		entries := w.stopWithout(t, func(cluster.Op) bool { return false })
+		next := runInTerm(t, file, ports.Run{InFlight: entries, Shared: func() bool { return true }}, nil)
+		next.eventually(t, "the message is held", func() bool { return next.Status().Workflows[0].Held == 1 })
+		next.cluster.mu.Lock()
+		defer next.cluster.mu.Unlock()
+		next.cluster.changes = slices.Concat(w.cluster.changes, next.cluster.changes)
+		w, id = next, *next.cluster.lastHeld.Load()
+	}
+	countKeys := func() int { return len(slices.Compact(books.keysOf("bad"))) }
+
+	w.drop(t, "order", "bad")
+	w.eventually(t, "the request arrives", func() bool { return countKeys() == 1 })
+	restartAndAwaitHold(second)
+	_, err := w.Release(within(t), id, time.Millisecond, "operator")
+	must(t, err)
+	w.eventually(t, "the request arrives under another key", func() bool { return countKeys() == 2 })
+	restartAndAwaitHold(first)
+
+	w.reloadWith(t, second)
+	books.status.Store(0)
+	outcome, err := w.Release(within(t), id, time.Minute, "operator")
+	if err != nil || outcome.State != adapter.RetryDone || countKeys() != 2 {
+		t.Errorf("the release ends with %+v, %v, and the receiver has the keys %q", outcome, err, books.keysOf("bad"))
 	}
 }
 

@@ -47,7 +47,8 @@ type Bookmark struct {
 	Released bool
 	// Positional is set for a message with the keys from before component.FormatKeys.
 	Positional bool
-	// Writers are those of the Envelope. They are set for a held message, which may be from before the current adapter file.
+	// Writers are those of the Envelope and the record.WritersNote. They are set for a held message, which may be from before the current
+	// adapter file.
 	Writers []ports.Writer
 }
 

@@ -31,6 +31,12 @@ func (d deploymentNotes) knownWriters() []ports.Writer {
 	return d.payload.Envelope.Writers
 }
 
+// NotedWriters returns the record.WritersNote of a message, or nil if it has none.
+func (t *Term) NotedWriters(id string) []ports.Writer {
+	writers, _ := record.ParseWriters(t.notes.read(id, record.WritersNote))
+	return writers
+}
+
 // newWriters returns the writers of a step that the message has not met.
 func (d deploymentNotes) newWriters(step int) []ports.Writer {
 	if !d.resumed || d.payload.Envelope.Route == "" {
