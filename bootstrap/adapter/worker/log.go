@@ -99,7 +99,7 @@ func (m *messageLog) write(n *flow.Note) {
 	case flow.NoteLost:
 		line(log.Error, LostText, "reason", n.Err)
 	case flow.NoteStopped:
-		line(inBurst, "a message is returned to its source, because its workflow is stopping")
+		line(inBurst, "a message is interrupted, because its workflow is stopping; the mirror or its source keeps it")
 	}
 }
 
