@@ -56,7 +56,7 @@ func (n *fakeNode) Handover(_ context.Context, r *controlv1.HandoverRequest) (*c
 	return &controlv1.HandoverResponse{
 		Term: &clusterv1.Term{Number: 7, NodeId: "a"}, To: "b", NewTerm: &clusterv1.Term{Number: 8, NodeId: "b"},
 		DrainNanos: int64(1500 * time.Millisecond), TakeoverNanos: int64(2300 * time.Microsecond),
-		DeadlineMissed: true, Unfinished: []string{"m1", "m2"}, Fate: "they are in the mirror",
+		DeadlineMissed: true, Unfinished: []string{"m1", "m2"}, UnfinishedCount: 5, Fate: "they are in the mirror",
 	}, nil
 }
 
@@ -369,7 +369,7 @@ func TestHandoverCommand(t *testing.T) {
 	ask := node.serve(t)
 	code, out, errs := ask("handover", "b", "--timeout", "20s")
 	const want = "b leads in term 8:b, 2.3 ms after the resignation of term 7:a; finishing the work took 1500.0 ms\n" +
-		"not finished in time: m1, m2\nthey are in the mirror\n"
+		"not finished in time: m1, m2 and 3 more\nthey are in the mirror\n"
 	if code != exitOK || out != want {
 		t.Errorf("exit code %d, %s%s\nwant %s", code, out, errs, want)
 	}

@@ -72,7 +72,11 @@ func printHandover(w io.Writer, r *controlv1.HandoverResponse) error {
 	if r.DeadlineMissed {
 		why = "not finished in time"
 	}
-	_, err = fmt.Fprintf(w, "%s: %s\n%s\n", why, strings.Join(r.Unfinished, ", "), r.Fate)
+	names := strings.Join(r.Unfinished, ", ")
+	if more := int(r.UnfinishedCount) - len(r.Unfinished); more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	_, err = fmt.Fprintf(w, "%s: %s\n%s\n", why, names, r.Fate)
 	return err
 }
 

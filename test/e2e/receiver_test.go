@@ -44,7 +44,7 @@ func TestReceiverDown(t *testing.T) {
 	inMirror(t, first, 1)
 
 	second := others(c, first)[0]
-	if done := handOver(t, first, second.ID); done.To != second.ID || len(done.Unfinished) != 1 {
+	if done := handOver(t, first, second.ID); done.To != second.ID || len(done.Unfinished) != 1 || done.UnfinishedCount != 1 {
 		t.Errorf("handed over: %v", done)
 	}
 	if leads := settled(t, c); leads != second {

@@ -67,6 +67,7 @@ func (s *electionHandler) handover(ctx context.Context, request *controlv1.Hando
 	return &controlv1.HandoverResponse{
 		Term: done.Term.Proto(), To: done.To, NewTerm: done.NewTerm.Proto(), DrainNanos: int64(done.Drain),
 		TakeoverNanos: int64(done.Takeover), DeadlineMissed: done.Missed, Unfinished: done.Unfinished, Fate: done.Fate,
+		UnfinishedCount: uint32(done.UnfinishedCount),
 	}, nil
 }
 

@@ -70,10 +70,12 @@ type HandoverResult struct {
 	NewTerm contract.Term
 	// Drain is how long the drain took. Takeover is the time from the resignation until To was master.
 	Drain, Takeover time.Duration
-	// Missed is set if the drain timed out. Unfinished lists the remaining messages, and Fate explains what happens to them.
-	Missed     bool
-	Unfinished []string
-	Fate       string
+	// Missed is set if the drain timed out. Unfinished lists the first of the UnfinishedCount remaining messages, and Fate explains what
+	// happens to them.
+	Missed          bool
+	Unfinished      []string
+	UnfinishedCount int
+	Fate            string
 }
 
 // ErrRefused is wrapped by the error of a request that is not possible in the current state. That error gives the reason and the remedy.

@@ -299,7 +299,7 @@ func (m *masterTerm) reportEnd(resigned time.Duration, d departure, end *EndRepo
 		return
 	}
 	result := HandoverResult{
-		Term: m.term, Drain: time.Duration(end.Drain), Missed: end.Missed, Unfinished: end.Unfinished, Fate: end.Fate,
+		Term: m.term, Drain: time.Duration(end.Drain), Missed: end.Missed, Unfinished: end.Unfinished, UnfinishedCount: end.UnfinishedCount, Fate: end.Fate,
 	}
 	m.running.Go(func() { m.follow(m.life, resigned, d, c, result) })
 }

@@ -6706,12 +6706,14 @@ type HandoverResponse struct {
 	TakeoverNanos int64 `protobuf:"varint,5,opt,name=takeover_nanos,json=takeoverNanos,proto3" json:"takeover_nanos,omitempty"`
 	// The drain timed out.
 	DeadlineMissed bool `protobuf:"varint,6,opt,name=deadline_missed,json=deadlineMissed,proto3" json:"deadline_missed,omitempty"`
-	// The messages that are not done.
+	// The first 100 of the messages that are not done.
 	Unfinished []string `protobuf:"bytes,7,rep,name=unfinished,proto3" json:"unfinished,omitempty"`
 	// What happens to the unfinished messages.
-	Fate          string `protobuf:"bytes,8,opt,name=fate,proto3" json:"fate,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Fate string `protobuf:"bytes,8,opt,name=fate,proto3" json:"fate,omitempty"`
+	// The number of all messages that are not done.
+	UnfinishedCount uint32 `protobuf:"varint,9,opt,name=unfinished_count,json=unfinishedCount,proto3" json:"unfinished_count,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *HandoverResponse) Reset() {
@@ -6798,6 +6800,13 @@ func (x *HandoverResponse) GetFate() string {
 		return x.Fate
 	}
 	return ""
+}
+
+func (x *HandoverResponse) GetUnfinishedCount() uint32 {
+	if x != nil {
+		return x.UnfinishedCount
+	}
+	return 0
 }
 
 type PauseRequest struct {
@@ -10086,7 +10095,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\tR\x03who\x12\x1b\n" +
-	"\tof_master\x18\x04 \x01(\bR\bofMaster\"\xb0\x02\n" +
+	"\tof_master\x18\x04 \x01(\bR\bofMaster\"\xdb\x02\n" +
 	"\x10HandoverResponse\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x126\n" +
@@ -10098,7 +10107,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"unfinished\x18\a \x03(\tR\n" +
 	"unfinished\x12\x12\n" +
-	"\x04fate\x18\b \x01(\tR\x04fate\"0\n" +
+	"\x04fate\x18\b \x01(\tR\x04fate\x12)\n" +
+	"\x10unfinished_count\x18\t \x01(\rR\x0funfinishedCount\"0\n" +
 	"\fPauseRequest\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\"\x88\x01\n" +
