@@ -98,6 +98,8 @@ type Monitor struct {
 	meters  meters
 	sampled time.Time
 	others  map[string]received
+	// sampledAsMaster records whether the status of that sample showed this node as master.
+	sampledAsMaster bool
 	// arrivals, stalls and the notifier's ledger are the shared state.
 	stalls   stallRecords
 	arrivals map[string]health.Arrival

@@ -260,6 +260,25 @@ func TestStallIsMeasuredThroughTakeovers(t *testing.T) {
 	}
 }
 
+// The workflows start between the two calls with which a sample reads the status and the workflows.
+func TestStallSurvivesAStatusFromBeforeThePromotion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, true, true)
+		p.locked(func() { p.waiting = 1 })
+		time.Sleep(40*time.Second + resample)
+		synctest.Wait()
+		next := p.nodes["b"]
+		asStandby := next.Status(t.Context())
+		p.locked(func() { p.master = "b" })
+		next.monitor.Health(asStandby)
+		time.Sleep(2 * time.Second)
+		if got := time.Duration(next.monitor.Health(next.Status(t.Context())).Workflows[0].StalledNanos); got < 37*time.Second {
+			t.Errorf("after 42 s the next master measures %s", got)
+		}
+	})
+}
+
 func TestOnlyAHarmlessHandoverIsNotNotified(t *testing.T) {
 	t.Parallel()
 	const notified = "takeover takeover by b"

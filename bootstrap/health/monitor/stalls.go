@@ -74,6 +74,12 @@ func (m *Monitor) measureLocked(now time.Time) {
 		}
 		return m.stalls.resume(id, now)
 	}
+	if leads && !m.sampledAsMaster {
+		// The last sample may have combined a status from before the promotion with workflows that started after it. Their meters have
+		// inherited nothing, so they begin again.
+		maps.DeleteFunc(m.meters, func(_ string, w *meter) bool { return w.began.Equal(m.sampled) })
+	}
+	m.sampledAsMaster = leads
 	m.sampled, m.own.Workflows = now, m.node.Workflows()
 	for i := range m.own.Workflows {
 		m.own.Workflows[i].Refused = m.options.Problems.Senders.Refused(m.own.Workflows[i].ID)
