@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -78,6 +79,13 @@ func parseFolderName(name string) (component.Term, fencing.Cluster, bool) {
 	return component.Term{Number: number, Node: node}, fencing.Cluster(cluster), err == nil && node != ""
 }
 
+// compareTerms orders staging folders by their terms.
+func compareTerms(a, b Entry) int {
+	first, _, _ := parseFolderName(a.Name)
+	second, _, _ := parseFolderName(b.Name)
+	return first.Compare(second)
+}
+
 // enter returns the staging folder of a term, or of no term.
 func (f *fence) enter(ctx context.Context, term component.Term) (string, error) {
 	if err := f.lock.acquire(ctx); err != nil {
@@ -143,11 +151,15 @@ func (f *fence) check(ctx context.Context, mine component.Term) ([]Entry, error)
 }
 
 // raise takes away the staging folders of lower terms, if no higher one has been there.
+//
+// It begins with the lowest term, because a listing is not a snapshot. An old master's listing can miss both this term's folder, which is
+// new, and the folder of a term between them, which this term has just taken away. That master has then lost its own folder already.
 func (f *fence) raise(ctx context.Context, mine component.Term) error {
 	entries, err := f.check(ctx, mine)
 	if err != nil {
 		return err
 	}
+	slices.SortFunc(entries, compareTerms)
 	var old []string
 	for _, entry := range entries {
 		dir, err := f.takeAway(ctx, entry.Name, mine)

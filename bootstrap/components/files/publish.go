@@ -100,9 +100,15 @@ func (p *publisher) fenced(ctx context.Context, term component.Term, use func(st
 		if err = use(staging); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if p.fence.leave(ctx, staging); attempt > 0 {
-			return fmt.Errorf("%w: %w", errUnstaged, err)
+		p.fence.leave(ctx, staging)
+		if attempt == 0 {
+			continue
 		}
+		// The listing of the second attempt may have missed a higher term.
+		if fenced := p.checkTerm(ctx, term); errors.Is(fenced, component.ErrFenced) {
+			return fenced
+		}
+		return fmt.Errorf("%w: %w", errUnstaged, err)
 	}
 }
 
