@@ -153,3 +153,36 @@ func TestRemedyForResultsThatCannotBeAssigned(t *testing.T) {
 		t.Errorf("the requests are %q", requests)
 	}
 }
+
+// Two branches write to one receiver. One is replaced by a branch to another receiver, and later returns with another label.
+func TestRemovedBranchThatReturnsUnderAnotherKey(t *testing.T) {
+	books, archive := newKeyedReceiver(t, 0), newKeyedReceiver(t, 0)
+	down := newKeyedReceiver(t, http.StatusGatewayTimeout)
+	branch := func(label string, to *keyedReceiver) string {
+		return fmt.Sprintf("{label: %s, http: {url: %q, retries: 0}}", label, to.url)
+	}
+	file := func(second string) string {
+		return workflowAt("0.7", keepsWaiting, fromFolder, "acknowledge: early",
+			fmt.Sprintf("producer: {all: [%s, %s, %s]}", branch("first", books), second, branch("last", down)))
+	}
+	w := run(t, file(branch("second", books)))
+	restart := func(file string) {
+		entries := w.stopWithout(t, func(cluster.Op) bool { return false })
+		next := runInTerm(t, file, ports.Run{InFlight: entries, Shared: func() bool { return true }}, nil)
+		next.cluster.mu.Lock()
+		defer next.cluster.mu.Unlock()
+		next.cluster.changes = slices.Concat(w.cluster.changes, next.cluster.changes)
+		w = next
+	}
+	countKeys := func() int { return len(slices.Compact(slices.Sorted(slices.Values(books.keysOf("bad"))))) }
+
+	w.drop(t, "order", "bad")
+	w.eventually(t, "the request reaches the last branch", func() bool { return len(down.keysOf("bad")) > 0 })
+	restart(file(branch("archive", archive)))
+	w.eventually(t, "the request reaches the new branch", func() bool { return len(archive.keysOf("bad")) > 0 })
+	restart(file(branch("returned", books)))
+	w.eventually(t, "the message is held or repeated", func() bool { return w.Status().Workflows[0].Held == 1 || countKeys() > 2 })
+	if countKeys() != 2 {
+		t.Errorf("the receiver has the keys %q, want those of the first two branches", books.keysOf("bad"))
+	}
+}

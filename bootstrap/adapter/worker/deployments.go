@@ -80,16 +80,18 @@ func (d deploymentNotes) update(step int) error {
 	if len(added) == 0 {
 		return nil
 	}
-	return d.notes.Set(record.WritersNote, record.EncodeWriters(d.withoutReplaced(slices.Concat(d.knownWriters(), added))))
+	return d.notes.Set(record.WritersNote, record.EncodeWriters(d.writersAfter(added)))
 }
 
-// withoutReplaced leaves out the writers whose receiver now gets the message under other keys. A return to their keys is then a change too.
-func (d deploymentNotes) withoutReplaced(known []ports.Writer) []ports.Writer {
+// writersAfter returns the known writers with the added ones, and without those that they replace: the receiver of such a writer now gets
+// the message under other keys, so a return to its keys is a change too. A writer that was only removed stays known.
+func (d deploymentNotes) writersAfter(added []ports.Writer) []ports.Writer {
 	own := slices.Concat(d.policy.Writers...)
+	known := slices.Concat(d.knownWriters(), added)
 	return slices.DeleteFunc(slices.Clone(known), func(old ports.Writer) bool {
-		successors := slices.DeleteFunc(slices.Clone(own), func(w ports.Writer) bool { return w.Receiver != old.Receiver })
-		isPending := slices.ContainsFunc(successors, func(w ports.Writer) bool { return !d.isAmong(known, w) })
-		return len(successors) > 0 && !isPending && !d.isAmong(successors, old)
+		hasSuccessor := slices.ContainsFunc(added, func(w ports.Writer) bool { return w.Receiver == old.Receiver })
+		isPending := slices.ContainsFunc(own, func(w ports.Writer) bool { return w.Receiver == old.Receiver && !d.isAmong(known, w) })
+		return hasSuccessor && !isPending && !d.isAmong(own, old)
 	})
 }
 
