@@ -29,7 +29,10 @@ type Health struct {
 	// The worst first.
 	Reasons []*HealthReason `protobuf:"bytes,2,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	// This node cannot query the master, so the verdict does not cover the workflows.
-	Partial      bool                 `protobuf:"varint,3,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,3,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The requests that were turned away without reaching a workflow, such as for their path or their TLS handshake, since the nodes have
+	// started.
+	TurnedAway   uint64               `protobuf:"varint,60,opt,name=turned_away,json=turnedAway,proto3" json:"turned_away,omitempty"`
 	Workflows    []*WorkflowHealth    `protobuf:"bytes,4,rep,name=workflows,proto3" json:"workflows,omitempty"`
 	Disks        []*DiskHealth        `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`
 	Certificates []*CertificateHealth `protobuf:"bytes,6,rep,name=certificates,proto3" json:"certificates,omitempty"`
@@ -88,6 +91,13 @@ func (x *Health) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *Health) GetTurnedAway() uint64 {
+	if x != nil {
+		return x.TurnedAway
+	}
+	return 0
 }
 
 func (x *Health) GetWorkflows() []*WorkflowHealth {
@@ -252,6 +262,12 @@ type WorkflowHealth struct {
 	Steps []*StepHealth `protobuf:"bytes,10,rep,name=steps,proto3" json:"steps,omitempty"`
 	// The requests that were refused for their login or signature, since the nodes that run the workflow have started.
 	Refused uint64 `protobuf:"varint,11,opt,name=refused,proto3" json:"refused,omitempty"`
+	// The requests that its consumer has turned away in that time, including the refused ones. Its replies, 429 and 503 do not count.
+	TurnedAway uint64 `protobuf:"varint,60,opt,name=turned_away,json=turnedAway,proto3" json:"turned_away,omitempty"`
+	// The messages of this term of which nothing was delivered, because its steps have removed or dropped every part.
+	Filtered uint64 `protobuf:"varint,61,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	// When it last delivered a message, or a part of one; 0 if that is unknown.
+	LastDeliveryUnixNano int64 `protobuf:"varint,62,opt,name=last_delivery_unix_nano,json=lastDeliveryUnixNano,proto3" json:"last_delivery_unix_nano,omitempty"`
 	// The part of the backlog that is in a planned wait, such as files that may still be written.
 	PlannedBacklog int64 `protobuf:"varint,12,opt,name=planned_backlog,json=plannedBacklog,proto3" json:"planned_backlog,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -361,6 +377,27 @@ func (x *WorkflowHealth) GetSteps() []*StepHealth {
 func (x *WorkflowHealth) GetRefused() uint64 {
 	if x != nil {
 		return x.Refused
+	}
+	return 0
+}
+
+func (x *WorkflowHealth) GetTurnedAway() uint64 {
+	if x != nil {
+		return x.TurnedAway
+	}
+	return 0
+}
+
+func (x *WorkflowHealth) GetFiltered() uint64 {
+	if x != nil {
+		return x.Filtered
+	}
+	return 0
+}
+
+func (x *WorkflowHealth) GetLastDeliveryUnixNano() int64 {
+	if x != nil {
+		return x.LastDeliveryUnixNano
 	}
 	return 0
 }
@@ -731,11 +768,13 @@ var File_understudy_control_v1_health_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_health_proto_rawDesc = "" +
 	"\n" +
-	"\"understudy/control/v1/health.proto\x12\x15understudy.control.v1\"\x86\x03\n" +
+	"\"understudy/control/v1/health.proto\x12\x15understudy.control.v1\"\xa7\x03\n" +
 	"\x06Health\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\tR\averdict\x12=\n" +
 	"\areasons\x18\x02 \x03(\v2#.understudy.control.v1.HealthReasonR\areasons\x12\x18\n" +
-	"\apartial\x18\x03 \x01(\bR\apartial\x12C\n" +
+	"\apartial\x18\x03 \x01(\bR\apartial\x12\x1f\n" +
+	"\vturned_away\x18< \x01(\x04R\n" +
+	"turnedAway\x12C\n" +
 	"\tworkflows\x18\x04 \x03(\v2%.understudy.control.v1.WorkflowHealthR\tworkflows\x127\n" +
 	"\x05disks\x18\x05 \x03(\v2!.understudy.control.v1.DiskHealthR\x05disks\x12L\n" +
 	"\fcertificates\x18\x06 \x03(\v2(.understudy.control.v1.CertificateHealthR\fcertificates\x12=\n" +
@@ -748,7 +787,7 @@ const file_understudy_control_v1_health_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x16\n" +
 	"\x06remedy\x18\a \x01(\tR\x06remedy\x12&\n" +
-	"\x0fsince_unix_nano\x18\b \x01(\x03R\rsinceUnixNano\"\xb7\x03\n" +
+	"\x0fsince_unix_nano\x18\b \x01(\x03R\rsinceUnixNano\"\xab\x04\n" +
 	"\x0eWorkflowHealth\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
@@ -762,7 +801,11 @@ const file_understudy_control_v1_health_proto_rawDesc = "" +
 	"per_second\x18\t \x01(\x01R\tperSecond\x127\n" +
 	"\x05steps\x18\n" +
 	" \x03(\v2!.understudy.control.v1.StepHealthR\x05steps\x12\x18\n" +
-	"\arefused\x18\v \x01(\x04R\arefused\x12'\n" +
+	"\arefused\x18\v \x01(\x04R\arefused\x12\x1f\n" +
+	"\vturned_away\x18< \x01(\x04R\n" +
+	"turnedAway\x12\x1a\n" +
+	"\bfiltered\x18= \x01(\x04R\bfiltered\x125\n" +
+	"\x17last_delivery_unix_nano\x18> \x01(\x03R\x14lastDeliveryUnixNano\x12'\n" +
 	"\x0fplanned_backlog\x18\f \x01(\x03R\x0eplannedBacklogB\n" +
 	"\n" +
 	"\b_backlog\"\xeb\x01\n" +
