@@ -17,6 +17,9 @@ type Declaration struct {
 	NoClaim string
 	// Local is set if the component uses no server. A failed connection test then counts against this machine alone.
 	Local bool
+	// Place names what a consumer reads or a producer writes, such as a table, on the console's map. It must have no credentials. By
+	// default, options with usual names such as directory, topic and address do.
+	Place string
 	// Notes are what the component requires of other systems, where no node can observe it. -configcheck prints them.
 	Notes []string
 	// KeepsState is set if the component cannot work without the state that it keeps in the mirror. The node then refuses the workflow

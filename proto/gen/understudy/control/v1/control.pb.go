@@ -1475,7 +1475,9 @@ type FailedMessage struct {
 	// In a list of the master: how many messages with the same value of order-by wait behind it.
 	WaitingBehind uint64 `protobuf:"varint,70,opt,name=waiting_behind,json=waitingBehind,proto3" json:"waiting_behind,omitempty"`
 	// For a row or a polled item: the id of a newer version with its key that was delivered. A list has it for its newest 1,000 messages.
-	OutdatedBy    string `protobuf:"bytes,80,opt,name=outdated_by,json=outdatedBy,proto3" json:"outdated_by,omitempty"`
+	OutdatedBy string `protobuf:"bytes,80,opt,name=outdated_by,json=outdatedBy,proto3" json:"outdated_by,omitempty"`
+	// What a retry would do, if the request asks for that and the master has version 0.8.0 or later.
+	Retry         *RetryPreview `protobuf:"bytes,90,opt,name=retry,proto3,oneof" json:"retry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1643,6 +1645,13 @@ func (x *FailedMessage) GetOutdatedBy() string {
 	return ""
 }
 
+func (x *FailedMessage) GetRetry() *RetryPreview {
+	if x != nil {
+		return x.Retry
+	}
+	return nil
+}
+
 type ListFailedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The master's list is wanted. A node that does not work asks the master for it, and answers with its own if it gets none.
@@ -1663,6 +1672,8 @@ type ListFailedRequest struct {
 	WithKeys bool `protobuf:"varint,9,opt,name=with_keys,json=withKeys,proto3" json:"with_keys,omitempty"`
 	// match also finds words of a business key, as a search of the history does. That only adds messages. Versions up to 0.5.0 ignore it.
 	Words bool `protobuf:"varint,10,opt,name=words,proto3" json:"words,omitempty"`
+	// Add what a retry of each message would do. The page then ends early if that takes long. Versions up to 0.7.0 ignore it.
+	WithPreviews bool `protobuf:"varint,90,opt,name=with_previews,json=withPreviews,proto3" json:"with_previews,omitempty"`
 	// Two more filters. Versions up to 0.7.0 ignore them.
 	Workflows     *v1.WorkflowSet `protobuf:"bytes,150,opt,name=workflows,proto3" json:"workflows,omitempty"`
 	MessageIds    []string        `protobuf:"bytes,151,rep,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
@@ -1766,6 +1777,13 @@ func (x *ListFailedRequest) GetWithKeys() bool {
 func (x *ListFailedRequest) GetWords() bool {
 	if x != nil {
 		return x.Words
+	}
+	return false
+}
+
+func (x *ListFailedRequest) GetWithPreviews() bool {
+	if x != nil {
+		return x.WithPreviews
 	}
 	return false
 }
@@ -2422,7 +2440,9 @@ type RetryFailedBatchRequest struct {
 	// Who asks, for the log.
 	Who string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
 	// Without one, a message continues after its last write.
-	Choice        *RetryChoice `protobuf:"bytes,95,opt,name=choice,proto3" json:"choice,omitempty"`
+	Choice *RetryChoice `protobuf:"bytes,95,opt,name=choice,proto3" json:"choice,omitempty"`
+	// The digests of previews, by the id of the message. A message that has another plan by now is left out.
+	Previews      map[string]string `protobuf:"bytes,90,rep,name=previews,proto3" json:"previews,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2481,6 +2501,13 @@ func (x *RetryFailedBatchRequest) GetWho() string {
 func (x *RetryFailedBatchRequest) GetChoice() *RetryChoice {
 	if x != nil {
 		return x.Choice
+	}
+	return nil
+}
+
+func (x *RetryFailedBatchRequest) GetPreviews() map[string]string {
+	if x != nil {
+		return x.Previews
 	}
 	return nil
 }
@@ -10013,6 +10040,69 @@ func (x *RetryPlan) GetNeedsChoice() bool {
 	return false
 }
 
+// What a retry without a choice would do.
+type RetryPreview struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Plan  *RetryPlan             `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	// As in ShowFailedResponse.
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Identifies the plan, for RetryFailedBatchRequest.
+	Digest        string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryPreview) Reset() {
+	*x = RetryPreview{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryPreview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryPreview) ProtoMessage() {}
+
+func (x *RetryPreview) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryPreview.ProtoReflect.Descriptor instead.
+func (*RetryPreview) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *RetryPreview) GetPlan() *RetryPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *RetryPreview) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *RetryPreview) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
 type PlannedWrite struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The service, nested step, producer or branch that writes.
@@ -10027,7 +10117,7 @@ type PlannedWrite struct {
 
 func (x *PlannedWrite) Reset() {
 	*x = PlannedWrite{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10039,7 +10129,7 @@ func (x *PlannedWrite) String() string {
 func (*PlannedWrite) ProtoMessage() {}
 
 func (x *PlannedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10052,7 +10142,7 @@ func (x *PlannedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedWrite.ProtoReflect.Descriptor instead.
 func (*PlannedWrite) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{107}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PlannedWrite) GetStep() string {
@@ -10180,7 +10270,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistory\x12S\n" +
 	"\x0eexchange_audit\x187 \x01(\v2*.understudy.audit.v1.ExchangeAuditResponseH\x00R\rexchangeAuditB\n" +
 	"\n" +
-	"\bresponse\"\xd2\x04\n" +
+	"\bresponse\"\x9c\x05\n" +
 	"\rFailedMessage\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
@@ -10204,7 +10294,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x04keys\x18\x11 \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\x12%\n" +
 	"\x0ewaiting_behind\x18F \x01(\x04R\rwaitingBehind\x12\x1f\n" +
 	"\voutdated_by\x18P \x01(\tR\n" +
-	"outdatedBy\"\x88\x03\n" +
+	"outdatedBy\x12>\n" +
+	"\x05retry\x18Z \x01(\v2#.understudy.control.v1.RetryPreviewH\x00R\x05retry\x88\x01\x01B\b\n" +
+	"\x06_retry\"\xad\x03\n" +
 	"\x11ListFailedRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x12\n" +
@@ -10216,7 +10308,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0funtil_unix_nano\x18\b \x01(\x03R\runtilUnixNano\x12\x1b\n" +
 	"\twith_keys\x18\t \x01(\bR\bwithKeys\x12\x14\n" +
 	"\x05words\x18\n" +
-	" \x01(\bR\x05words\x12A\n" +
+	" \x01(\bR\x05words\x12#\n" +
+	"\rwith_previews\x18Z \x01(\bR\fwithPreviews\x12A\n" +
 	"\tworkflows\x18\x96\x01 \x01(\v2\".understudy.history.v1.WorkflowSetR\tworkflows\x12 \n" +
 	"\vmessage_ids\x18\x97\x01 \x03(\tR\n" +
 	"messageIds\"\xe6\x01\n" +
@@ -10276,13 +10369,17 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06choice\x18_ \x01(\v2\".understudy.control.v1.RetryChoiceR\x06choice\"E\n" +
 	"\x13RetryFailedResponse\x12\x18\n" +
 	"\aoutcome\x18\x01 \x01(\tR\aoutcome\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\xad\x01\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\xc4\x02\n" +
 	"\x17RetryFailedBatchRequest\x12\x1f\n" +
 	"\vmessage_ids\x18\x01 \x03(\tR\n" +
 	"messageIds\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\tR\x03who\x12:\n" +
-	"\x06choice\x18_ \x01(\v2\".understudy.control.v1.RetryChoiceR\x06choice\"^\n" +
+	"\x06choice\x18_ \x01(\v2\".understudy.control.v1.RetryChoiceR\x06choice\x12X\n" +
+	"\bpreviews\x18Z \x03(\v2<.understudy.control.v1.RetryFailedBatchRequest.PreviewsEntryR\bpreviews\x1a;\n" +
+	"\rPreviewsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"^\n" +
 	"\x18RetryFailedBatchResponse\x12B\n" +
 	"\aresults\x18\x01 \x03(\v2(.understudy.control.v1.RetryFailedResultR\aresults\"b\n" +
 	"\x11RetryFailedResult\x12\x1d\n" +
@@ -10902,7 +10999,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x04step\x18\x03 \x01(\tR\x04step\x12;\n" +
 	"\x06writes\x18\x04 \x03(\v2#.understudy.control.v1.PlannedWriteR\x06writes\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fneeds_choice\x18\x06 \x01(\bR\vneedsChoice\"R\n" +
+	"\fneeds_choice\x18\x06 \x01(\bR\vneedsChoice\"x\n" +
+	"\fRetryPreview\x124\n" +
+	"\x04plan\x18\x01 \x01(\v2 .understudy.control.v1.RetryPlanR\x04plan\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\"R\n" +
 	"\fPlannedWrite\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x16\n" +
 	"\x06effect\x18\x02 \x01(\tR\x06effect\x12\x16\n" +
@@ -10971,7 +11072,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 111)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),              // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),             // 1: understudy.control.v1.ForwardedResponse
@@ -11080,55 +11181,57 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*AgentEvents)(nil),                   // 104: understudy.control.v1.AgentEvents
 	(*RetryChoice)(nil),                   // 105: understudy.control.v1.RetryChoice
 	(*RetryPlan)(nil),                     // 106: understudy.control.v1.RetryPlan
-	(*PlannedWrite)(nil),                  // 107: understudy.control.v1.PlannedWrite
-	nil,                                   // 108: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                                   // 109: understudy.control.v1.SharedSettings.ValuesEntry
-	nil,                                   // 110: understudy.control.v1.Figure.LabelsEntry
-	(*ProfileRequest)(nil),                // 111: understudy.control.v1.ProfileRequest
-	(*WatchRequest)(nil),                  // 112: understudy.control.v1.WatchRequest
-	(*ActivityExchange)(nil),              // 113: understudy.control.v1.ActivityExchange
-	(*ShowWorkflowRequest)(nil),           // 114: understudy.control.v1.ShowWorkflowRequest
-	(*ShowDefinitionRequest)(nil),         // 115: understudy.control.v1.ShowDefinitionRequest
-	(*ListReleasesRequest)(nil),           // 116: understudy.control.v1.ListReleasesRequest
-	(*ShowMapRequest)(nil),                // 117: understudy.control.v1.ShowMapRequest
-	(*ExchangeAgentRequest)(nil),          // 118: understudy.control.v1.ExchangeAgentRequest
-	(*ExchangeHealthRequest)(nil),         // 119: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),            // 120: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),       // 121: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),      // 122: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),               // 123: understudy.control.v1.ProfileResponse
-	(*WatchResponse)(nil),                 // 124: understudy.control.v1.WatchResponse
-	(*ShowWorkflowResponse)(nil),          // 125: understudy.control.v1.ShowWorkflowResponse
-	(*ShowDefinitionResponse)(nil),        // 126: understudy.control.v1.ShowDefinitionResponse
-	(*ListReleasesResponse)(nil),          // 127: understudy.control.v1.ListReleasesResponse
-	(*ShowMapResponse)(nil),               // 128: understudy.control.v1.ShowMapResponse
-	(*ExchangeAgentResponse)(nil),         // 129: understudy.control.v1.ExchangeAgentResponse
-	(*ExchangeHealthResponse)(nil),        // 130: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),           // 131: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),      // 132: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil),     // 133: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                        // 134: understudy.history.v1.Key
-	(*v1.WorkflowSet)(nil),                // 135: understudy.history.v1.WorkflowSet
-	(*v12.Position)(nil),                  // 136: understudy.cluster.v1.Position
-	(*v1.Stage)(nil),                      // 137: understudy.history.v1.Stage
-	(*v12.Term)(nil),                      // 138: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),                  // 139: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                         // 140: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),            // 141: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),            // 142: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                        // 143: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),       // 144: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),         // 145: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),        // 146: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),          // 147: understudy.audit.v1.ListAuditRequest
-	(*ChangeAgentRequest)(nil),            // 148: understudy.control.v1.ChangeAgentRequest
-	(*ActivityRequest)(nil),               // 149: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),      // 150: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),        // 151: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),       // 152: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),         // 153: understudy.audit.v1.ListAuditResponse
-	(*ChangeAgentResponse)(nil),           // 154: understudy.control.v1.ChangeAgentResponse
-	(*ActivityResponse)(nil),              // 155: understudy.control.v1.ActivityResponse
+	(*RetryPreview)(nil),                  // 107: understudy.control.v1.RetryPreview
+	(*PlannedWrite)(nil),                  // 108: understudy.control.v1.PlannedWrite
+	nil,                                   // 109: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                                   // 110: understudy.control.v1.RetryFailedBatchRequest.PreviewsEntry
+	nil,                                   // 111: understudy.control.v1.SharedSettings.ValuesEntry
+	nil,                                   // 112: understudy.control.v1.Figure.LabelsEntry
+	(*ProfileRequest)(nil),                // 113: understudy.control.v1.ProfileRequest
+	(*WatchRequest)(nil),                  // 114: understudy.control.v1.WatchRequest
+	(*ActivityExchange)(nil),              // 115: understudy.control.v1.ActivityExchange
+	(*ShowWorkflowRequest)(nil),           // 116: understudy.control.v1.ShowWorkflowRequest
+	(*ShowDefinitionRequest)(nil),         // 117: understudy.control.v1.ShowDefinitionRequest
+	(*ListReleasesRequest)(nil),           // 118: understudy.control.v1.ListReleasesRequest
+	(*ShowMapRequest)(nil),                // 119: understudy.control.v1.ShowMapRequest
+	(*ExchangeAgentRequest)(nil),          // 120: understudy.control.v1.ExchangeAgentRequest
+	(*ExchangeHealthRequest)(nil),         // 121: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),            // 122: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),       // 123: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),      // 124: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),               // 125: understudy.control.v1.ProfileResponse
+	(*WatchResponse)(nil),                 // 126: understudy.control.v1.WatchResponse
+	(*ShowWorkflowResponse)(nil),          // 127: understudy.control.v1.ShowWorkflowResponse
+	(*ShowDefinitionResponse)(nil),        // 128: understudy.control.v1.ShowDefinitionResponse
+	(*ListReleasesResponse)(nil),          // 129: understudy.control.v1.ListReleasesResponse
+	(*ShowMapResponse)(nil),               // 130: understudy.control.v1.ShowMapResponse
+	(*ExchangeAgentResponse)(nil),         // 131: understudy.control.v1.ExchangeAgentResponse
+	(*ExchangeHealthResponse)(nil),        // 132: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),           // 133: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),      // 134: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil),     // 135: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                        // 136: understudy.history.v1.Key
+	(*v1.WorkflowSet)(nil),                // 137: understudy.history.v1.WorkflowSet
+	(*v12.Position)(nil),                  // 138: understudy.cluster.v1.Position
+	(*v1.Stage)(nil),                      // 139: understudy.history.v1.Stage
+	(*v12.Term)(nil),                      // 140: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),                  // 141: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                         // 142: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),            // 143: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),            // 144: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                        // 145: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),       // 146: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),         // 147: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),        // 148: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),          // 149: understudy.audit.v1.ListAuditRequest
+	(*ChangeAgentRequest)(nil),            // 150: understudy.control.v1.ChangeAgentRequest
+	(*ActivityRequest)(nil),               // 151: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),      // 152: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),        // 153: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),       // 154: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),         // 155: understudy.audit.v1.ListAuditResponse
+	(*ChangeAgentResponse)(nil),           // 156: understudy.control.v1.ChangeAgentResponse
+	(*ActivityResponse)(nil),              // 157: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	38,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -11139,9 +11242,9 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
 	81,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	111, // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
-	112, // 9: understudy.control.v1.ForwardedRequest.watch:type_name -> understudy.control.v1.WatchRequest
-	113, // 10: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	113, // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	114, // 9: understudy.control.v1.ForwardedRequest.watch:type_name -> understudy.control.v1.WatchRequest
+	115, // 10: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
 	84,  // 11: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 12: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
 	35,  // 13: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
@@ -11151,10 +11254,10 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	51,  // 17: understudy.control.v1.ForwardedRequest.workflow_changes:type_name -> understudy.control.v1.WorkflowChangesRequest
 	48,  // 18: understudy.control.v1.ForwardedRequest.counters:type_name -> understudy.control.v1.CountersRequest
 	96,  // 19: understudy.control.v1.ForwardedRequest.control_program:type_name -> understudy.control.v1.ControlProgramRequest
-	114, // 20: understudy.control.v1.ForwardedRequest.show_workflow:type_name -> understudy.control.v1.ShowWorkflowRequest
-	115, // 21: understudy.control.v1.ForwardedRequest.show_definition:type_name -> understudy.control.v1.ShowDefinitionRequest
-	116, // 22: understudy.control.v1.ForwardedRequest.list_releases:type_name -> understudy.control.v1.ListReleasesRequest
-	117, // 23: understudy.control.v1.ForwardedRequest.show_map:type_name -> understudy.control.v1.ShowMapRequest
+	116, // 20: understudy.control.v1.ForwardedRequest.show_workflow:type_name -> understudy.control.v1.ShowWorkflowRequest
+	117, // 21: understudy.control.v1.ForwardedRequest.show_definition:type_name -> understudy.control.v1.ShowDefinitionRequest
+	118, // 22: understudy.control.v1.ForwardedRequest.list_releases:type_name -> understudy.control.v1.ListReleasesRequest
+	119, // 23: understudy.control.v1.ForwardedRequest.show_map:type_name -> understudy.control.v1.ShowMapRequest
 	27,  // 24: understudy.control.v1.ForwardedRequest.search_inflight:type_name -> understudy.control.v1.SearchInflightRequest
 	29,  // 25: understudy.control.v1.ForwardedRequest.locate_messages:type_name -> understudy.control.v1.LocateMessagesRequest
 	18,  // 26: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
@@ -11163,14 +11266,14 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	58,  // 29: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
 	66,  // 30: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
 	71,  // 31: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
-	118, // 32: understudy.control.v1.ForwardedRequest.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentRequest
-	119, // 33: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	120, // 32: understudy.control.v1.ForwardedRequest.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentRequest
+	121, // 33: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
 	21,  // 34: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
 	77,  // 35: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
 	59,  // 36: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	120, // 37: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	121, // 38: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	122, // 39: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	122, // 37: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	123, // 38: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	124, // 39: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
 	39,  // 40: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
 	41,  // 41: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
 	43,  // 42: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
@@ -11179,9 +11282,9 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	5,   // 45: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
 	26,  // 46: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
 	99,  // 47: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	123, // 48: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	124, // 49: understudy.control.v1.ForwardedResponse.watch:type_name -> understudy.control.v1.WatchResponse
-	113, // 50: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	125, // 48: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	126, // 49: understudy.control.v1.ForwardedResponse.watch:type_name -> understudy.control.v1.WatchResponse
+	115, // 50: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
 	85,  // 51: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
 	8,   // 52: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
 	37,  // 53: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
@@ -11191,10 +11294,10 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	52,  // 57: understudy.control.v1.ForwardedResponse.workflow_changes:type_name -> understudy.control.v1.WorkflowChangesResponse
 	49,  // 58: understudy.control.v1.ForwardedResponse.counters:type_name -> understudy.control.v1.CountersResponse
 	97,  // 59: understudy.control.v1.ForwardedResponse.control_program:type_name -> understudy.control.v1.ControlProgramResponse
-	125, // 60: understudy.control.v1.ForwardedResponse.show_workflow:type_name -> understudy.control.v1.ShowWorkflowResponse
-	126, // 61: understudy.control.v1.ForwardedResponse.show_definition:type_name -> understudy.control.v1.ShowDefinitionResponse
-	127, // 62: understudy.control.v1.ForwardedResponse.list_releases:type_name -> understudy.control.v1.ListReleasesResponse
-	128, // 63: understudy.control.v1.ForwardedResponse.show_map:type_name -> understudy.control.v1.ShowMapResponse
+	127, // 60: understudy.control.v1.ForwardedResponse.show_workflow:type_name -> understudy.control.v1.ShowWorkflowResponse
+	128, // 61: understudy.control.v1.ForwardedResponse.show_definition:type_name -> understudy.control.v1.ShowDefinitionResponse
+	129, // 62: understudy.control.v1.ForwardedResponse.list_releases:type_name -> understudy.control.v1.ListReleasesResponse
+	130, // 63: understudy.control.v1.ForwardedResponse.show_map:type_name -> understudy.control.v1.ShowMapResponse
 	28,  // 64: understudy.control.v1.ForwardedResponse.search_inflight:type_name -> understudy.control.v1.SearchInflightResponse
 	30,  // 65: understudy.control.v1.ForwardedResponse.locate_messages:type_name -> understudy.control.v1.LocateMessagesResponse
 	23,  // 66: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
@@ -11203,181 +11306,184 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	62,  // 69: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
 	67,  // 70: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
 	72,  // 71: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
-	129, // 72: understudy.control.v1.ForwardedResponse.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentResponse
-	130, // 73: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	131, // 72: understudy.control.v1.ForwardedResponse.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentResponse
+	132, // 73: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
 	22,  // 74: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
 	78,  // 75: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
 	60,  // 76: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	131, // 77: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	132, // 78: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	133, // 79: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	134, // 80: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	135, // 81: understudy.control.v1.ListFailedRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
-	2,   // 82: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 83: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	105, // 84: understudy.control.v1.ShowFailedRequest.choices:type_name -> understudy.control.v1.RetryChoice
-	108, // 85: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 86: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 87: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	106, // 88: understudy.control.v1.ShowFailedResponse.plans:type_name -> understudy.control.v1.RetryPlan
-	105, // 89: understudy.control.v1.RetryFailedRequest.choice:type_name -> understudy.control.v1.RetryChoice
-	105, // 90: understudy.control.v1.RetryFailedBatchRequest.choice:type_name -> understudy.control.v1.RetryChoice
-	13,  // 91: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 92: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 93: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 94: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	136, // 95: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 96: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	135, // 97: understudy.control.v1.SearchInflightRequest.key_workflows:type_name -> understudy.history.v1.WorkflowSet
-	135, // 98: understudy.control.v1.SearchInflightRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
-	137, // 99: understudy.control.v1.SearchInflightResponse.messages:type_name -> understudy.history.v1.Stage
-	137, // 100: understudy.control.v1.LocateMessagesResponse.stages:type_name -> understudy.history.v1.Stage
-	24,  // 101: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	36,  // 102: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 103: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	86,  // 104: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	50,  // 105: understudy.control.v1.CountersResponse.counters:type_name -> understudy.control.v1.Counter
-	53,  // 106: understudy.control.v1.WorkflowChangesResponse.changes:type_name -> understudy.control.v1.ListState
-	54,  // 107: understudy.control.v1.ListState.last:type_name -> understudy.control.v1.ListReport
-	57,  // 108: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
-	57,  // 109: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
-	61,  // 110: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	62,  // 111: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	61,  // 112: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	68,  // 113: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	68,  // 114: understudy.control.v1.ExchangeReleaseRequest.base:type_name -> understudy.control.v1.ReleaseRecord
-	68,  // 115: understudy.control.v1.ExchangeReleaseRequest.claim:type_name -> understudy.control.v1.ReleaseRecord
-	68,  // 116: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	62,  // 117: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	72,  // 118: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	138, // 119: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	138, // 120: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	139, // 121: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	109, // 122: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
-	99,  // 123: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	91,  // 124: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	90,  // 125: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	87,  // 126: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	57,  // 127: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
-	53,  // 128: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
-	89,  // 129: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	92,  // 130: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	92,  // 131: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	95,  // 132: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	110, // 133: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	140, // 134: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	138, // 135: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	86,  // 136: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	92,  // 137: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	141, // 138: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	142, // 139: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	95,  // 140: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	65,  // 141: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	88,  // 142: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	88,  // 143: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	83,  // 144: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	98,  // 145: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	143, // 146: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 147: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	100, // 148: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
-	82,  // 149: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
-	103, // 150: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	104, // 151: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	105, // 152: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
-	107, // 153: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
-	81,  // 154: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	75,  // 155: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	77,  // 156: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	73,  // 157: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	79,  // 158: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 159: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 160: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 161: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 162: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 163: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 164: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 165: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 166: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
-	35,  // 167: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	38,  // 168: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	40,  // 169: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	42,  // 170: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	44,  // 171: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	144, // 172: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	145, // 173: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	121, // 174: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	146, // 175: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	147, // 176: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	46,  // 177: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	55,  // 178: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	51,  // 179: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
-	48,  // 180: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
-	114, // 181: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
-	115, // 182: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
-	116, // 183: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
-	117, // 184: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
-	31,  // 185: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
-	33,  // 186: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
-	96,  // 187: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
-	93,  // 188: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	148, // 189: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
-	58,  // 190: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	59,  // 191: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	63,  // 192: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	69,  // 193: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	111, // 194: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	112, // 195: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
-	149, // 196: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	101, // 197: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	99,  // 198: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	76,  // 199: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	78,  // 200: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	74,  // 201: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	80,  // 202: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 203: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 204: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 205: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 206: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 207: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 208: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 209: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	28,  // 210: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
-	37,  // 211: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	39,  // 212: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	41,  // 213: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	43,  // 214: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	45,  // 215: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	150, // 216: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	151, // 217: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	132, // 218: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	152, // 219: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	153, // 220: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	47,  // 221: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	56,  // 222: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	52,  // 223: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
-	49,  // 224: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
-	125, // 225: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
-	126, // 226: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
-	127, // 227: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
-	128, // 228: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
-	32,  // 229: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
-	34,  // 230: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
-	97,  // 231: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
-	94,  // 232: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	154, // 233: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
-	62,  // 234: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	60,  // 235: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	64,  // 236: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	70,  // 237: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	123, // 238: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	124, // 239: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
-	155, // 240: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	102, // 241: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	198, // [198:242] is the sub-list for method output_type
-	154, // [154:198] is the sub-list for method input_type
-	154, // [154:154] is the sub-list for extension type_name
-	154, // [154:154] is the sub-list for extension extendee
-	0,   // [0:154] is the sub-list for field type_name
+	133, // 77: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	134, // 78: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	135, // 79: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	136, // 80: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	107, // 81: understudy.control.v1.FailedMessage.retry:type_name -> understudy.control.v1.RetryPreview
+	137, // 82: understudy.control.v1.ListFailedRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
+	2,   // 83: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 84: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	105, // 85: understudy.control.v1.ShowFailedRequest.choices:type_name -> understudy.control.v1.RetryChoice
+	109, // 86: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 87: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 88: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	106, // 89: understudy.control.v1.ShowFailedResponse.plans:type_name -> understudy.control.v1.RetryPlan
+	105, // 90: understudy.control.v1.RetryFailedRequest.choice:type_name -> understudy.control.v1.RetryChoice
+	105, // 91: understudy.control.v1.RetryFailedBatchRequest.choice:type_name -> understudy.control.v1.RetryChoice
+	110, // 92: understudy.control.v1.RetryFailedBatchRequest.previews:type_name -> understudy.control.v1.RetryFailedBatchRequest.PreviewsEntry
+	13,  // 93: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 94: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 95: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 96: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	138, // 97: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 98: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	137, // 99: understudy.control.v1.SearchInflightRequest.key_workflows:type_name -> understudy.history.v1.WorkflowSet
+	137, // 100: understudy.control.v1.SearchInflightRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
+	139, // 101: understudy.control.v1.SearchInflightResponse.messages:type_name -> understudy.history.v1.Stage
+	139, // 102: understudy.control.v1.LocateMessagesResponse.stages:type_name -> understudy.history.v1.Stage
+	24,  // 103: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	36,  // 104: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 105: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	86,  // 106: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	50,  // 107: understudy.control.v1.CountersResponse.counters:type_name -> understudy.control.v1.Counter
+	53,  // 108: understudy.control.v1.WorkflowChangesResponse.changes:type_name -> understudy.control.v1.ListState
+	54,  // 109: understudy.control.v1.ListState.last:type_name -> understudy.control.v1.ListReport
+	57,  // 110: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
+	57,  // 111: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
+	61,  // 112: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	62,  // 113: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	61,  // 114: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	68,  // 115: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	68,  // 116: understudy.control.v1.ExchangeReleaseRequest.base:type_name -> understudy.control.v1.ReleaseRecord
+	68,  // 117: understudy.control.v1.ExchangeReleaseRequest.claim:type_name -> understudy.control.v1.ReleaseRecord
+	68,  // 118: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	62,  // 119: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	72,  // 120: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
+	140, // 121: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	140, // 122: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	141, // 123: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	111, // 124: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
+	99,  // 125: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	91,  // 126: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	90,  // 127: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	87,  // 128: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	57,  // 129: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	53,  // 130: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
+	89,  // 131: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	92,  // 132: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	92,  // 133: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	95,  // 134: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	112, // 135: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	142, // 136: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	140, // 137: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	86,  // 138: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	92,  // 139: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	143, // 140: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	144, // 141: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	95,  // 142: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	65,  // 143: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	88,  // 144: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	88,  // 145: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	83,  // 146: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	98,  // 147: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	145, // 148: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 149: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	100, // 150: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	82,  // 151: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
+	103, // 152: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	104, // 153: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	105, // 154: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
+	108, // 155: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
+	106, // 156: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
+	81,  // 157: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	75,  // 158: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	77,  // 159: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	73,  // 160: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	79,  // 161: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 162: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 163: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 164: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 165: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 166: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 167: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 168: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 169: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
+	35,  // 170: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	38,  // 171: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	40,  // 172: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	42,  // 173: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	44,  // 174: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	146, // 175: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	147, // 176: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	123, // 177: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	148, // 178: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	149, // 179: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	46,  // 180: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	55,  // 181: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	51,  // 182: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
+	48,  // 183: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
+	116, // 184: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
+	117, // 185: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
+	118, // 186: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
+	119, // 187: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
+	31,  // 188: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
+	33,  // 189: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
+	96,  // 190: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
+	93,  // 191: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	150, // 192: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
+	58,  // 193: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	59,  // 194: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	63,  // 195: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	69,  // 196: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	113, // 197: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	114, // 198: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
+	151, // 199: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	101, // 200: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	99,  // 201: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	76,  // 202: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	78,  // 203: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	74,  // 204: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	80,  // 205: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 206: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 207: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 208: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 209: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 210: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 211: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 212: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	28,  // 213: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
+	37,  // 214: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	39,  // 215: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	41,  // 216: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	43,  // 217: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	45,  // 218: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	152, // 219: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	153, // 220: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	134, // 221: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	154, // 222: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	155, // 223: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	47,  // 224: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	56,  // 225: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	52,  // 226: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
+	49,  // 227: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
+	127, // 228: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
+	128, // 229: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
+	129, // 230: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
+	130, // 231: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
+	32,  // 232: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
+	34,  // 233: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
+	97,  // 234: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
+	94,  // 235: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	156, // 236: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
+	62,  // 237: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	60,  // 238: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	64,  // 239: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	70,  // 240: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	125, // 241: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	126, // 242: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
+	157, // 243: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	102, // 244: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	201, // [201:245] is the sub-list for method output_type
+	157, // [157:201] is the sub-list for method input_type
+	157, // [157:157] is the sub-list for extension type_name
+	157, // [157:157] is the sub-list for extension extendee
+	0,   // [0:157] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -11474,6 +11580,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_ResendHistory)(nil),
 		(*ForwardedResponse_ExchangeAudit)(nil),
 	}
+	file_understudy_control_v1_control_proto_msgTypes[2].OneofWrappers = []any{}
 	file_understudy_control_v1_control_proto_msgTypes[5].OneofWrappers = []any{}
 	file_understudy_control_v1_control_proto_msgTypes[51].OneofWrappers = []any{}
 	file_understudy_control_v1_control_proto_msgTypes[53].OneofWrappers = []any{}
@@ -11483,7 +11590,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   111,
+			NumMessages:   113,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

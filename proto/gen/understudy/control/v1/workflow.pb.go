@@ -689,7 +689,11 @@ type MapPart struct {
 	// The type of the component of a source or a receiver.
 	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	// The id of a workflow, the name of a queue, or an address without credentials. An address requires the role viewer.
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The folder, table, topic or the like of a source or a receiver, or else its server. It requires the role viewer.
+	Label string `protobuf:"bytes,90,opt,name=label,proto3" json:"label,omitempty"`
+	// The server, if the label does not have it. It requires the role viewer.
+	Server        string `protobuf:"bytes,91,opt,name=server,proto3" json:"server,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,6 +745,20 @@ func (x *MapPart) GetType() string {
 func (x *MapPart) GetName() string {
 	if x != nil {
 		return x.Name
+	}
+	return ""
+}
+
+func (x *MapPart) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *MapPart) GetServer() string {
+	if x != nil {
+		return x.Server
 	}
 	return ""
 }
@@ -864,11 +882,13 @@ const file_understudy_control_v1_workflow_proto_rawDesc = "" +
 	"\x0eShowMapRequest\"}\n" +
 	"\x0fShowMapResponse\x124\n" +
 	"\x05parts\x18\x01 \x03(\v2\x1e.understudy.control.v1.MapPartR\x05parts\x124\n" +
-	"\x05links\x18\x02 \x03(\v2\x1e.understudy.control.v1.MapLinkR\x05links\"E\n" +
+	"\x05links\x18\x02 \x03(\v2\x1e.understudy.control.v1.MapLinkR\x05links\"s\n" +
 	"\aMapPart\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"`\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05label\x18Z \x01(\tR\x05label\x12\x16\n" +
+	"\x06server\x18[ \x01(\tR\x06server\"`\n" +
 	"\aMapLink\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12\x19\n" +
