@@ -7492,8 +7492,10 @@ type StatusRequest struct {
 	OfCluster bool `protobuf:"varint,1,opt,name=of_cluster,json=ofCluster,proto3" json:"of_cluster,omitempty"`
 	// Asks for StatusResponse.shared_settings.
 	SharedSettings bool `protobuf:"varint,2,opt,name=shared_settings,json=sharedSettings,proto3" json:"shared_settings,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Asks for Health.incident_log.
+	Incidents     *IncidentQuery `protobuf:"bytes,80,opt,name=incidents,proto3" json:"incidents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -7538,6 +7540,13 @@ func (x *StatusRequest) GetSharedSettings() bool {
 		return x.SharedSettings
 	}
 	return false
+}
+
+func (x *StatusRequest) GetIncidents() *IncidentQuery {
+	if x != nil {
+		return x.Incidents
+	}
+	return nil
 }
 
 // SharedSettings are the settings that must be the same on all nodes, by their names.
@@ -10757,11 +10766,12 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x03add\x18\x02 \x01(\tR\x03add\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\tR\x03who\"/\n" +
 	"\x15ChangeMembersResponse\x12\x16\n" +
-	"\x06voters\x18\x01 \x03(\tR\x06voters\"W\n" +
+	"\x06voters\x18\x01 \x03(\tR\x06voters\"\x9b\x01\n" +
 	"\rStatusRequest\x12\x1d\n" +
 	"\n" +
 	"of_cluster\x18\x01 \x01(\bR\tofCluster\x12'\n" +
-	"\x0fshared_settings\x18\x02 \x01(\bR\x0esharedSettings\"\x96\x01\n" +
+	"\x0fshared_settings\x18\x02 \x01(\bR\x0esharedSettings\x12B\n" +
+	"\tincidents\x18P \x01(\v2$.understudy.control.v1.IncidentQueryR\tincidents\"\x96\x01\n" +
 	"\x0eSharedSettings\x12I\n" +
 	"\x06values\x18\x01 \x03(\v21.understudy.control.v1.SharedSettings.ValuesEntryR\x06values\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
@@ -11216,22 +11226,23 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*v1.Stage)(nil),                      // 139: understudy.history.v1.Stage
 	(*v12.Term)(nil),                      // 140: understudy.cluster.v1.Term
 	(*v13.HeardAge)(nil),                  // 141: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                         // 142: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),            // 143: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),            // 144: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                        // 145: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),       // 146: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),         // 147: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),        // 148: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),          // 149: understudy.audit.v1.ListAuditRequest
-	(*ChangeAgentRequest)(nil),            // 150: understudy.control.v1.ChangeAgentRequest
-	(*ActivityRequest)(nil),               // 151: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),      // 152: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),        // 153: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),       // 154: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),         // 155: understudy.audit.v1.ListAuditResponse
-	(*ChangeAgentResponse)(nil),           // 156: understudy.control.v1.ChangeAgentResponse
-	(*ActivityResponse)(nil),              // 157: understudy.control.v1.ActivityResponse
+	(*IncidentQuery)(nil),                 // 142: understudy.control.v1.IncidentQuery
+	(v13.Role)(0),                         // 143: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),            // 144: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),            // 145: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                        // 146: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),       // 147: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),         // 148: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),        // 149: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),          // 150: understudy.audit.v1.ListAuditRequest
+	(*ChangeAgentRequest)(nil),            // 151: understudy.control.v1.ChangeAgentRequest
+	(*ActivityRequest)(nil),               // 152: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),      // 153: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),        // 154: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),       // 155: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),         // 156: understudy.audit.v1.ListAuditResponse
+	(*ChangeAgentResponse)(nil),           // 157: understudy.control.v1.ChangeAgentResponse
+	(*ActivityResponse)(nil),              // 158: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	38,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -11358,132 +11369,133 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	140, // 121: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
 	140, // 122: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
 	141, // 123: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	111, // 124: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
-	99,  // 125: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	91,  // 126: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	90,  // 127: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	87,  // 128: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	57,  // 129: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
-	53,  // 130: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
-	89,  // 131: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	92,  // 132: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	92,  // 133: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	95,  // 134: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	112, // 135: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	142, // 136: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	140, // 137: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	86,  // 138: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	92,  // 139: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	143, // 140: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	144, // 141: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	95,  // 142: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	65,  // 143: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	88,  // 144: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	88,  // 145: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	83,  // 146: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	98,  // 147: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	145, // 148: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 149: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	100, // 150: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
-	82,  // 151: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
-	103, // 152: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	104, // 153: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	105, // 154: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
-	108, // 155: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
-	106, // 156: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
-	81,  // 157: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	75,  // 158: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	77,  // 159: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	73,  // 160: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	79,  // 161: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 162: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 163: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 164: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 165: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 166: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 167: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 168: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 169: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
-	35,  // 170: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	38,  // 171: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	40,  // 172: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	42,  // 173: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	44,  // 174: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	146, // 175: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	147, // 176: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	123, // 177: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	148, // 178: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	149, // 179: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	46,  // 180: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	55,  // 181: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	51,  // 182: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
-	48,  // 183: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
-	116, // 184: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
-	117, // 185: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
-	118, // 186: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
-	119, // 187: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
-	31,  // 188: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
-	33,  // 189: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
-	96,  // 190: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
-	93,  // 191: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	150, // 192: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
-	58,  // 193: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	59,  // 194: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	63,  // 195: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	69,  // 196: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	113, // 197: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	114, // 198: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
-	151, // 199: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	101, // 200: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	99,  // 201: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	76,  // 202: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	78,  // 203: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	74,  // 204: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	80,  // 205: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 206: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 207: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 208: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 209: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 210: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 211: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 212: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	28,  // 213: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
-	37,  // 214: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	39,  // 215: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	41,  // 216: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	43,  // 217: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	45,  // 218: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	152, // 219: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	153, // 220: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	134, // 221: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	154, // 222: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	155, // 223: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	47,  // 224: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	56,  // 225: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	52,  // 226: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
-	49,  // 227: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
-	127, // 228: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
-	128, // 229: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
-	129, // 230: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
-	130, // 231: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
-	32,  // 232: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
-	34,  // 233: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
-	97,  // 234: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
-	94,  // 235: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	156, // 236: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
-	62,  // 237: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	60,  // 238: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	64,  // 239: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	70,  // 240: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	125, // 241: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	126, // 242: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
-	157, // 243: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	102, // 244: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	201, // [201:245] is the sub-list for method output_type
-	157, // [157:201] is the sub-list for method input_type
-	157, // [157:157] is the sub-list for extension type_name
-	157, // [157:157] is the sub-list for extension extendee
-	0,   // [0:157] is the sub-list for field type_name
+	142, // 124: understudy.control.v1.StatusRequest.incidents:type_name -> understudy.control.v1.IncidentQuery
+	111, // 125: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
+	99,  // 126: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	91,  // 127: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	90,  // 128: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	87,  // 129: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	57,  // 130: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	53,  // 131: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
+	89,  // 132: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	92,  // 133: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	92,  // 134: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	95,  // 135: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	112, // 136: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	143, // 137: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	140, // 138: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	86,  // 139: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	92,  // 140: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	144, // 141: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	145, // 142: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	95,  // 143: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	65,  // 144: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	88,  // 145: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	88,  // 146: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	83,  // 147: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	98,  // 148: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	146, // 149: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 150: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	100, // 151: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	82,  // 152: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
+	103, // 153: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	104, // 154: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	105, // 155: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
+	108, // 156: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
+	106, // 157: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
+	81,  // 158: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	75,  // 159: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	77,  // 160: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	73,  // 161: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	79,  // 162: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 163: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 164: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 165: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 166: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 167: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 168: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 169: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 170: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
+	35,  // 171: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	38,  // 172: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	40,  // 173: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	42,  // 174: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	44,  // 175: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	147, // 176: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	148, // 177: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	123, // 178: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	149, // 179: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	150, // 180: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	46,  // 181: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	55,  // 182: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	51,  // 183: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
+	48,  // 184: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
+	116, // 185: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
+	117, // 186: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
+	118, // 187: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
+	119, // 188: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
+	31,  // 189: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
+	33,  // 190: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
+	96,  // 191: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
+	93,  // 192: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	151, // 193: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
+	58,  // 194: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	59,  // 195: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	63,  // 196: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	69,  // 197: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	113, // 198: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	114, // 199: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
+	152, // 200: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	101, // 201: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	99,  // 202: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	76,  // 203: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	78,  // 204: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	74,  // 205: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	80,  // 206: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 207: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 208: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 209: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 210: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 211: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 212: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 213: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	28,  // 214: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
+	37,  // 215: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	39,  // 216: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	41,  // 217: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	43,  // 218: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	45,  // 219: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	153, // 220: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	154, // 221: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	134, // 222: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	155, // 223: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	156, // 224: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	47,  // 225: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	56,  // 226: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	52,  // 227: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
+	49,  // 228: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
+	127, // 229: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
+	128, // 230: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
+	129, // 231: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
+	130, // 232: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
+	32,  // 233: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
+	34,  // 234: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
+	97,  // 235: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
+	94,  // 236: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	157, // 237: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
+	62,  // 238: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	60,  // 239: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	64,  // 240: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	70,  // 241: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	125, // 242: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	126, // 243: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
+	158, // 244: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	102, // 245: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	202, // [202:246] is the sub-list for method output_type
+	158, // [158:202] is the sub-list for method input_type
+	158, // [158:158] is the sub-list for extension type_name
+	158, // [158:158] is the sub-list for extension extendee
+	0,   // [0:158] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }

@@ -37,7 +37,9 @@ type Health struct {
 	Disks        []*DiskHealth        `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`
 	Certificates []*CertificateHealth `protobuf:"bytes,6,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	// Conditions that do not change the verdict at this compatibility level. Their level is ok.
-	Notices       []*HealthReason `protobuf:"bytes,7,rep,name=notices,proto3" json:"notices,omitempty"`
+	Notices []*HealthReason `protobuf:"bytes,7,rep,name=notices,proto3" json:"notices,omitempty"`
+	// Present only if incidents were asked for, as by health --since.
+	IncidentLog   *IncidentLog `protobuf:"bytes,80,opt,name=incident_log,json=incidentLog,proto3,oneof" json:"incident_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +130,368 @@ func (x *Health) GetNotices() []*HealthReason {
 	return nil
 }
 
+func (x *Health) GetIncidentLog() *IncidentLog {
+	if x != nil {
+		return x.IncidentLog
+	}
+	return nil
+}
+
+// IncidentQuery selects incidents.
+type IncidentQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Incidents that ended before this time are left out.
+	SinceUnixNano int64 `protobuf:"varint,1,opt,name=since_unix_nano,json=sinceUnixNano,proto3" json:"since_unix_nano,omitempty"`
+	// If it is set, only the alarms of this channel and of the cluster count.
+	Channel       string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentQuery) Reset() {
+	*x = IncidentQuery{}
+	mi := &file_understudy_control_v1_health_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentQuery) ProtoMessage() {}
+
+func (x *IncidentQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_health_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentQuery.ProtoReflect.Descriptor instead.
+func (*IncidentQuery) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *IncidentQuery) GetSinceUnixNano() int64 {
+	if x != nil {
+		return x.SinceUnixNano
+	}
+	return 0
+}
+
+func (x *IncidentQuery) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+// IncidentLog has the open and the ended incidents of a period. It never quotes the content of a message.
+type IncidentLog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The latest start first.
+	Incidents []*Incident `protobuf:"bytes,1,rep,name=incidents,proto3" json:"incidents,omitempty"`
+	// Why incidents may be missing.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentLog) Reset() {
+	*x = IncidentLog{}
+	mi := &file_understudy_control_v1_health_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentLog) ProtoMessage() {}
+
+func (x *IncidentLog) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_health_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentLog.ProtoReflect.Descriptor instead.
+func (*IncidentLog) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *IncidentLog) GetIncidents() []*Incident {
+	if x != nil {
+		return x.Incidents
+	}
+	return nil
+}
+
+func (x *IncidentLog) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// Incident is one fault, with all alarms that it has raised.
+type Incident struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When its first alarm began.
+	StartUnixNano int64 `protobuf:"varint,1,opt,name=start_unix_nano,json=startUnixNano,proto3" json:"start_unix_nano,omitempty"`
+	// When its last alarm ended; 0 while it is open.
+	EndUnixNano int64 `protobuf:"varint,2,opt,name=end_unix_nano,json=endUnixNano,proto3" json:"end_unix_nano,omitempty"`
+	// degraded or failing: the worst level that it has had.
+	Level string `protobuf:"bytes,3,opt,name=level,proto3" json:"level,omitempty"`
+	// The code of the alarm that explains it best.
+	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	// The text of that alarm.
+	Cause string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	// How often that alarm was raised; more than 1 if it has returned within 5 minutes.
+	Times uint32 `protobuf:"varint,6,opt,name=times,proto3" json:"times,omitempty"`
+	// The workflows that its alarms are about.
+	Workflows []string `protobuf:"bytes,7,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	// The nodes that its alarms are about.
+	Nodes []string `protobuf:"bytes,8,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// At most 20 of its alarms, beginning with the one that explains it best.
+	Alarms []*IncidentAlarm `protobuf:"bytes,9,rep,name=alarms,proto3" json:"alarms,omitempty"`
+	// The number of all its alarms.
+	AlarmCount    uint32 `protobuf:"varint,10,opt,name=alarm_count,json=alarmCount,proto3" json:"alarm_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Incident) Reset() {
+	*x = Incident{}
+	mi := &file_understudy_control_v1_health_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Incident) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Incident) ProtoMessage() {}
+
+func (x *Incident) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_health_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Incident.ProtoReflect.Descriptor instead.
+func (*Incident) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Incident) GetStartUnixNano() int64 {
+	if x != nil {
+		return x.StartUnixNano
+	}
+	return 0
+}
+
+func (x *Incident) GetEndUnixNano() int64 {
+	if x != nil {
+		return x.EndUnixNano
+	}
+	return 0
+}
+
+func (x *Incident) GetLevel() string {
+	if x != nil {
+		return x.Level
+	}
+	return ""
+}
+
+func (x *Incident) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Incident) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Incident) GetTimes() uint32 {
+	if x != nil {
+		return x.Times
+	}
+	return 0
+}
+
+func (x *Incident) GetWorkflows() []string {
+	if x != nil {
+		return x.Workflows
+	}
+	return nil
+}
+
+func (x *Incident) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Incident) GetAlarms() []*IncidentAlarm {
+	if x != nil {
+		return x.Alarms
+	}
+	return nil
+}
+
+func (x *Incident) GetAlarmCount() uint32 {
+	if x != nil {
+		return x.AlarmCount
+	}
+	return 0
+}
+
+// IncidentAlarm is a reason of health, from its start to its end.
+type IncidentAlarm struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The code of the reason.
+	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	// degraded or failing: the worst level that it has had.
+	Level string `protobuf:"bytes,2,opt,name=level,proto3" json:"level,omitempty"`
+	// The workflow that it is about, or empty.
+	Workflow string `protobuf:"bytes,3,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	// The step that it is about, or empty.
+	Step string `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
+	// The node that it is about, or empty.
+	Node string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	// What was wrong, for people.
+	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	// When it began.
+	StartUnixNano int64 `protobuf:"varint,7,opt,name=start_unix_nano,json=startUnixNano,proto3" json:"start_unix_nano,omitempty"`
+	// When it ended; 0 while it is open.
+	EndUnixNano int64 `protobuf:"varint,8,opt,name=end_unix_nano,json=endUnixNano,proto3" json:"end_unix_nano,omitempty"`
+	// How often it was raised.
+	Times         uint32 `protobuf:"varint,9,opt,name=times,proto3" json:"times,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentAlarm) Reset() {
+	*x = IncidentAlarm{}
+	mi := &file_understudy_control_v1_health_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentAlarm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentAlarm) ProtoMessage() {}
+
+func (x *IncidentAlarm) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_health_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentAlarm.ProtoReflect.Descriptor instead.
+func (*IncidentAlarm) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *IncidentAlarm) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *IncidentAlarm) GetLevel() string {
+	if x != nil {
+		return x.Level
+	}
+	return ""
+}
+
+func (x *IncidentAlarm) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *IncidentAlarm) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *IncidentAlarm) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *IncidentAlarm) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *IncidentAlarm) GetStartUnixNano() int64 {
+	if x != nil {
+		return x.StartUnixNano
+	}
+	return 0
+}
+
+func (x *IncidentAlarm) GetEndUnixNano() int64 {
+	if x != nil {
+		return x.EndUnixNano
+	}
+	return 0
+}
+
+func (x *IncidentAlarm) GetTimes() uint32 {
+	if x != nil {
+		return x.Times
+	}
+	return 0
+}
+
 // HealthReason is one reason why the verdict is not ok.
 type HealthReason struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -145,7 +509,7 @@ type HealthReason struct {
 	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
 	// What to do. Commands are between backticks.
 	Remedy string `protobuf:"bytes,7,opt,name=remedy,proto3" json:"remedy,omitempty"`
-	// When the condition began; 0 if that is unknown.
+	// When the condition began, or else when it was first detected. Versions up to 0.7.0 may report 0.
 	SinceUnixNano int64 `protobuf:"varint,8,opt,name=since_unix_nano,json=sinceUnixNano,proto3" json:"since_unix_nano,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -153,7 +517,7 @@ type HealthReason struct {
 
 func (x *HealthReason) Reset() {
 	*x = HealthReason{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[1]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -165,7 +529,7 @@ func (x *HealthReason) String() string {
 func (*HealthReason) ProtoMessage() {}
 
 func (x *HealthReason) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[1]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -178,7 +542,7 @@ func (x *HealthReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthReason.ProtoReflect.Descriptor instead.
 func (*HealthReason) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{1}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HealthReason) GetCode() string {
@@ -276,7 +640,7 @@ type WorkflowHealth struct {
 
 func (x *WorkflowHealth) Reset() {
 	*x = WorkflowHealth{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[2]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -288,7 +652,7 @@ func (x *WorkflowHealth) String() string {
 func (*WorkflowHealth) ProtoMessage() {}
 
 func (x *WorkflowHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[2]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -301,7 +665,7 @@ func (x *WorkflowHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowHealth.ProtoReflect.Descriptor instead.
 func (*WorkflowHealth) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{2}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WorkflowHealth) GetId() string {
@@ -436,7 +800,7 @@ type StepHealth struct {
 
 func (x *StepHealth) Reset() {
 	*x = StepHealth{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[3]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +812,7 @@ func (x *StepHealth) String() string {
 func (*StepHealth) ProtoMessage() {}
 
 func (x *StepHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[3]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +825,7 @@ func (x *StepHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepHealth.ProtoReflect.Descriptor instead.
 func (*StepHealth) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{3}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StepHealth) GetId() string {
@@ -544,7 +908,7 @@ type DiskHealth struct {
 
 func (x *DiskHealth) Reset() {
 	*x = DiskHealth{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[4]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +920,7 @@ func (x *DiskHealth) String() string {
 func (*DiskHealth) ProtoMessage() {}
 
 func (x *DiskHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[4]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +933,7 @@ func (x *DiskHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskHealth.ProtoReflect.Descriptor instead.
 func (*DiskHealth) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{4}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DiskHealth) GetNode() string {
@@ -617,7 +981,7 @@ type CertificateHealth struct {
 
 func (x *CertificateHealth) Reset() {
 	*x = CertificateHealth{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[5]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +993,7 @@ func (x *CertificateHealth) String() string {
 func (*CertificateHealth) ProtoMessage() {}
 
 func (x *CertificateHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[5]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +1006,7 @@ func (x *CertificateHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateHealth.ProtoReflect.Descriptor instead.
 func (*CertificateHealth) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{5}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CertificateHealth) GetNode() string {
@@ -684,7 +1048,7 @@ type ExchangeHealthRequest struct {
 
 func (x *ExchangeHealthRequest) Reset() {
 	*x = ExchangeHealthRequest{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[6]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +1060,7 @@ func (x *ExchangeHealthRequest) String() string {
 func (*ExchangeHealthRequest) ProtoMessage() {}
 
 func (x *ExchangeHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[6]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +1073,7 @@ func (x *ExchangeHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeHealthRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeHealthRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{6}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExchangeHealthRequest) GetExchange() []byte {
@@ -729,7 +1093,7 @@ type ExchangeHealthResponse struct {
 
 func (x *ExchangeHealthResponse) Reset() {
 	*x = ExchangeHealthResponse{}
-	mi := &file_understudy_control_v1_health_proto_msgTypes[7]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +1105,7 @@ func (x *ExchangeHealthResponse) String() string {
 func (*ExchangeHealthResponse) ProtoMessage() {}
 
 func (x *ExchangeHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_health_proto_msgTypes[7]
+	mi := &file_understudy_control_v1_health_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +1118,7 @@ func (x *ExchangeHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeHealthResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeHealthResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{7}
+	return file_understudy_control_v1_health_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExchangeHealthResponse) GetExchange() []byte {
@@ -768,7 +1132,7 @@ var File_understudy_control_v1_health_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_health_proto_rawDesc = "" +
 	"\n" +
-	"\"understudy/control/v1/health.proto\x12\x15understudy.control.v1\"\xa7\x03\n" +
+	"\"understudy/control/v1/health.proto\x12\x15understudy.control.v1\"\x84\x04\n" +
 	"\x06Health\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\tR\averdict\x12=\n" +
 	"\areasons\x18\x02 \x03(\v2#.understudy.control.v1.HealthReasonR\areasons\x12\x18\n" +
@@ -778,7 +1142,38 @@ const file_understudy_control_v1_health_proto_rawDesc = "" +
 	"\tworkflows\x18\x04 \x03(\v2%.understudy.control.v1.WorkflowHealthR\tworkflows\x127\n" +
 	"\x05disks\x18\x05 \x03(\v2!.understudy.control.v1.DiskHealthR\x05disks\x12L\n" +
 	"\fcertificates\x18\x06 \x03(\v2(.understudy.control.v1.CertificateHealthR\fcertificates\x12=\n" +
-	"\anotices\x18\a \x03(\v2#.understudy.control.v1.HealthReasonR\anotices\"\xd0\x01\n" +
+	"\anotices\x18\a \x03(\v2#.understudy.control.v1.HealthReasonR\anotices\x12J\n" +
+	"\fincident_log\x18P \x01(\v2\".understudy.control.v1.IncidentLogH\x00R\vincidentLog\x88\x01\x01B\x0f\n" +
+	"\r_incident_log\"Q\n" +
+	"\rIncidentQuery\x12&\n" +
+	"\x0fsince_unix_nano\x18\x01 \x01(\x03R\rsinceUnixNano\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\"h\n" +
+	"\vIncidentLog\x12=\n" +
+	"\tincidents\x18\x01 \x03(\v2\x1f.understudy.control.v1.IncidentR\tincidents\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xbf\x02\n" +
+	"\bIncident\x12&\n" +
+	"\x0fstart_unix_nano\x18\x01 \x01(\x03R\rstartUnixNano\x12\"\n" +
+	"\rend_unix_nano\x18\x02 \x01(\x03R\vendUnixNano\x12\x14\n" +
+	"\x05level\x18\x03 \x01(\tR\x05level\x12\x12\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05times\x18\x06 \x01(\rR\x05times\x12\x1c\n" +
+	"\tworkflows\x18\a \x03(\tR\tworkflows\x12\x14\n" +
+	"\x05nodes\x18\b \x03(\tR\x05nodes\x12<\n" +
+	"\x06alarms\x18\t \x03(\v2$.understudy.control.v1.IncidentAlarmR\x06alarms\x12\x1f\n" +
+	"\valarm_count\x18\n" +
+	" \x01(\rR\n" +
+	"alarmCount\"\xf3\x01\n" +
+	"\rIncidentAlarm\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
+	"\x05level\x18\x02 \x01(\tR\x05level\x12\x1a\n" +
+	"\bworkflow\x18\x03 \x01(\tR\bworkflow\x12\x12\n" +
+	"\x04step\x18\x04 \x01(\tR\x04step\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x12\x12\n" +
+	"\x04text\x18\x06 \x01(\tR\x04text\x12&\n" +
+	"\x0fstart_unix_nano\x18\a \x01(\x03R\rstartUnixNano\x12\"\n" +
+	"\rend_unix_nano\x18\b \x01(\x03R\vendUnixNano\x12\x14\n" +
+	"\x05times\x18\t \x01(\rR\x05times\"\xd0\x01\n" +
 	"\fHealthReason\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x1a\n" +
@@ -852,29 +1247,36 @@ func file_understudy_control_v1_health_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_health_proto_rawDescData
 }
 
-var file_understudy_control_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_understudy_control_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_understudy_control_v1_health_proto_goTypes = []any{
 	(*Health)(nil),                 // 0: understudy.control.v1.Health
-	(*HealthReason)(nil),           // 1: understudy.control.v1.HealthReason
-	(*WorkflowHealth)(nil),         // 2: understudy.control.v1.WorkflowHealth
-	(*StepHealth)(nil),             // 3: understudy.control.v1.StepHealth
-	(*DiskHealth)(nil),             // 4: understudy.control.v1.DiskHealth
-	(*CertificateHealth)(nil),      // 5: understudy.control.v1.CertificateHealth
-	(*ExchangeHealthRequest)(nil),  // 6: understudy.control.v1.ExchangeHealthRequest
-	(*ExchangeHealthResponse)(nil), // 7: understudy.control.v1.ExchangeHealthResponse
+	(*IncidentQuery)(nil),          // 1: understudy.control.v1.IncidentQuery
+	(*IncidentLog)(nil),            // 2: understudy.control.v1.IncidentLog
+	(*Incident)(nil),               // 3: understudy.control.v1.Incident
+	(*IncidentAlarm)(nil),          // 4: understudy.control.v1.IncidentAlarm
+	(*HealthReason)(nil),           // 5: understudy.control.v1.HealthReason
+	(*WorkflowHealth)(nil),         // 6: understudy.control.v1.WorkflowHealth
+	(*StepHealth)(nil),             // 7: understudy.control.v1.StepHealth
+	(*DiskHealth)(nil),             // 8: understudy.control.v1.DiskHealth
+	(*CertificateHealth)(nil),      // 9: understudy.control.v1.CertificateHealth
+	(*ExchangeHealthRequest)(nil),  // 10: understudy.control.v1.ExchangeHealthRequest
+	(*ExchangeHealthResponse)(nil), // 11: understudy.control.v1.ExchangeHealthResponse
 }
 var file_understudy_control_v1_health_proto_depIdxs = []int32{
-	1, // 0: understudy.control.v1.Health.reasons:type_name -> understudy.control.v1.HealthReason
-	2, // 1: understudy.control.v1.Health.workflows:type_name -> understudy.control.v1.WorkflowHealth
-	4, // 2: understudy.control.v1.Health.disks:type_name -> understudy.control.v1.DiskHealth
-	5, // 3: understudy.control.v1.Health.certificates:type_name -> understudy.control.v1.CertificateHealth
-	1, // 4: understudy.control.v1.Health.notices:type_name -> understudy.control.v1.HealthReason
-	3, // 5: understudy.control.v1.WorkflowHealth.steps:type_name -> understudy.control.v1.StepHealth
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	5, // 0: understudy.control.v1.Health.reasons:type_name -> understudy.control.v1.HealthReason
+	6, // 1: understudy.control.v1.Health.workflows:type_name -> understudy.control.v1.WorkflowHealth
+	8, // 2: understudy.control.v1.Health.disks:type_name -> understudy.control.v1.DiskHealth
+	9, // 3: understudy.control.v1.Health.certificates:type_name -> understudy.control.v1.CertificateHealth
+	5, // 4: understudy.control.v1.Health.notices:type_name -> understudy.control.v1.HealthReason
+	2, // 5: understudy.control.v1.Health.incident_log:type_name -> understudy.control.v1.IncidentLog
+	3, // 6: understudy.control.v1.IncidentLog.incidents:type_name -> understudy.control.v1.Incident
+	4, // 7: understudy.control.v1.Incident.alarms:type_name -> understudy.control.v1.IncidentAlarm
+	7, // 8: understudy.control.v1.WorkflowHealth.steps:type_name -> understudy.control.v1.StepHealth
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_health_proto_init() }
@@ -882,14 +1284,15 @@ func file_understudy_control_v1_health_proto_init() {
 	if File_understudy_control_v1_health_proto != nil {
 		return
 	}
-	file_understudy_control_v1_health_proto_msgTypes[2].OneofWrappers = []any{}
+	file_understudy_control_v1_health_proto_msgTypes[0].OneofWrappers = []any{}
+	file_understudy_control_v1_health_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_health_proto_rawDesc), len(file_understudy_control_v1_health_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
