@@ -1675,8 +1675,10 @@ type ListFailedRequest struct {
 	// Add what a retry of each message would do. The page then ends early if that takes long. Versions up to 0.7.0 ignore it.
 	WithPreviews bool `protobuf:"varint,90,opt,name=with_previews,json=withPreviews,proto3" json:"with_previews,omitempty"`
 	// Two more filters. Versions up to 0.7.0 ignore them.
-	Workflows     *v1.WorkflowSet `protobuf:"bytes,150,opt,name=workflows,proto3" json:"workflows,omitempty"`
-	MessageIds    []string        `protobuf:"bytes,151,rep,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
+	Workflows  *v1.WorkflowSet `protobuf:"bytes,150,opt,name=workflows,proto3" json:"workflows,omitempty"`
+	MessageIds []string        `protobuf:"bytes,151,rep,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
+	// If set, only the business keys of these workflows are inherited through queues. Versions up to 0.7.0 inherit none.
+	KeyWorkflows  *v1.WorkflowSet `protobuf:"bytes,70,opt,name=key_workflows,json=keyWorkflows,proto3" json:"key_workflows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1798,6 +1800,13 @@ func (x *ListFailedRequest) GetWorkflows() *v1.WorkflowSet {
 func (x *ListFailedRequest) GetMessageIds() []string {
 	if x != nil {
 		return x.MessageIds
+	}
+	return nil
+}
+
+func (x *ListFailedRequest) GetKeyWorkflows() *v1.WorkflowSet {
+	if x != nil {
+		return x.KeyWorkflows
 	}
 	return nil
 }
@@ -2995,7 +3004,9 @@ type SharedWorkflow struct {
 	// The messages that have failed.
 	Failed uint64 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
 	// The messages that are not finished.
-	InFlight      uint64 `protobuf:"varint,6,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	InFlight uint64 `protobuf:"varint,6,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	// Missing from versions up to 0.7.0.
+	Distinct      *DistinctCounts `protobuf:"bytes,70,opt,name=distinct,proto3" json:"distinct,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3072,6 +3083,68 @@ func (x *SharedWorkflow) GetInFlight() uint64 {
 	return 0
 }
 
+func (x *SharedWorkflow) GetDistinct() *DistinctCounts {
+	if x != nil {
+		return x.Distinct
+	}
+	return nil
+}
+
+// DistinctCounts counts a message once, however often it has returned to its source or an operator has retried it.
+type DistinctCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The messages that the consumer has received.
+	Received uint64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
+	// The messages that have failed at least once.
+	Failed        uint64 `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DistinctCounts) Reset() {
+	*x = DistinctCounts{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DistinctCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DistinctCounts) ProtoMessage() {}
+
+func (x *DistinctCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DistinctCounts.ProtoReflect.Descriptor instead.
+func (*DistinctCounts) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *DistinctCounts) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *DistinctCounts) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
 // Every node with such a workflow reports to the master once a second. Only nodes send this request.
 type ReportShareRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3084,7 +3157,7 @@ type ReportShareRequest struct {
 
 func (x *ReportShareRequest) Reset() {
 	*x = ReportShareRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3169,7 @@ func (x *ReportShareRequest) String() string {
 func (*ReportShareRequest) ProtoMessage() {}
 
 func (x *ReportShareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +3182,7 @@ func (x *ReportShareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportShareRequest.ProtoReflect.Descriptor instead.
 func (*ReportShareRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReportShareRequest) GetShare() *Share {
@@ -3144,7 +3217,7 @@ type ReportShareResponse struct {
 
 func (x *ReportShareResponse) Reset() {
 	*x = ReportShareResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3229,7 @@ func (x *ReportShareResponse) String() string {
 func (*ReportShareResponse) ProtoMessage() {}
 
 func (x *ReportShareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3242,7 @@ func (x *ReportShareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportShareResponse.ProtoReflect.Descriptor instead.
 func (*ReportShareResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReportShareResponse) GetMasterId() string {
@@ -3223,7 +3296,7 @@ type AdoptFailedResponse struct {
 
 func (x *AdoptFailedResponse) Reset() {
 	*x = AdoptFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3235,7 +3308,7 @@ func (x *AdoptFailedResponse) String() string {
 func (*AdoptFailedResponse) ProtoMessage() {}
 
 func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3248,7 +3321,7 @@ func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptFailedResponse.ProtoReflect.Descriptor instead.
 func (*AdoptFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 // A message in flight.
@@ -3294,7 +3367,7 @@ type InflightMessage struct {
 
 func (x *InflightMessage) Reset() {
 	*x = InflightMessage{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3379,7 @@ func (x *InflightMessage) String() string {
 func (*InflightMessage) ProtoMessage() {}
 
 func (x *InflightMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3392,7 @@ func (x *InflightMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightMessage.ProtoReflect.Descriptor instead.
 func (*InflightMessage) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *InflightMessage) GetMessageId() string {
@@ -3448,7 +3521,7 @@ type ListInflightRequest struct {
 
 func (x *ListInflightRequest) Reset() {
 	*x = ListInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3533,7 @@ func (x *ListInflightRequest) String() string {
 func (*ListInflightRequest) ProtoMessage() {}
 
 func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3546,7 @@ func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightRequest.ProtoReflect.Descriptor instead.
 func (*ListInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListInflightRequest) GetOfMaster() bool {
@@ -3522,7 +3595,7 @@ type ListInflightResponse struct {
 
 func (x *ListInflightResponse) Reset() {
 	*x = ListInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3607,7 @@ func (x *ListInflightResponse) String() string {
 func (*ListInflightResponse) ProtoMessage() {}
 
 func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3620,7 @@ func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightResponse.ProtoReflect.Descriptor instead.
 func (*ListInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListInflightResponse) GetNodeId() string {
@@ -3641,7 +3714,7 @@ type SearchInflightRequest struct {
 
 func (x *SearchInflightRequest) Reset() {
 	*x = SearchInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3726,7 @@ func (x *SearchInflightRequest) String() string {
 func (*SearchInflightRequest) ProtoMessage() {}
 
 func (x *SearchInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3739,7 @@ func (x *SearchInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInflightRequest.ProtoReflect.Descriptor instead.
 func (*SearchInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SearchInflightRequest) GetText() string {
@@ -3750,7 +3823,7 @@ type SearchInflightResponse struct {
 
 func (x *SearchInflightResponse) Reset() {
 	*x = SearchInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +3835,7 @@ func (x *SearchInflightResponse) String() string {
 func (*SearchInflightResponse) ProtoMessage() {}
 
 func (x *SearchInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +3848,7 @@ func (x *SearchInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInflightResponse.ProtoReflect.Descriptor instead.
 func (*SearchInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SearchInflightResponse) GetMessages() []*v1.Stage {
@@ -3826,7 +3899,7 @@ type LocateMessagesRequest struct {
 
 func (x *LocateMessagesRequest) Reset() {
 	*x = LocateMessagesRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3838,7 +3911,7 @@ func (x *LocateMessagesRequest) String() string {
 func (*LocateMessagesRequest) ProtoMessage() {}
 
 func (x *LocateMessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3851,7 +3924,7 @@ func (x *LocateMessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateMessagesRequest.ProtoReflect.Descriptor instead.
 func (*LocateMessagesRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LocateMessagesRequest) GetIds() []string {
@@ -3878,7 +3951,7 @@ type LocateMessagesResponse struct {
 
 func (x *LocateMessagesResponse) Reset() {
 	*x = LocateMessagesResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +3963,7 @@ func (x *LocateMessagesResponse) String() string {
 func (*LocateMessagesResponse) ProtoMessage() {}
 
 func (x *LocateMessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +3976,7 @@ func (x *LocateMessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateMessagesResponse.ProtoReflect.Descriptor instead.
 func (*LocateMessagesResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LocateMessagesResponse) GetStages() []*v1.Stage {
@@ -3921,7 +3994,7 @@ type ListListenersRequest struct {
 
 func (x *ListListenersRequest) Reset() {
 	*x = ListListenersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +4006,7 @@ func (x *ListListenersRequest) String() string {
 func (*ListListenersRequest) ProtoMessage() {}
 
 func (x *ListListenersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +4019,7 @@ func (x *ListListenersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListListenersRequest.ProtoReflect.Descriptor instead.
 func (*ListListenersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 type ListListenersResponse struct {
@@ -3959,7 +4032,7 @@ type ListListenersResponse struct {
 
 func (x *ListListenersResponse) Reset() {
 	*x = ListListenersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4044,7 @@ func (x *ListListenersResponse) String() string {
 func (*ListListenersResponse) ProtoMessage() {}
 
 func (x *ListListenersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4057,7 @@ func (x *ListListenersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListListenersResponse.ProtoReflect.Descriptor instead.
 func (*ListListenersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListListenersResponse) GetAddresses() []string {
@@ -4004,7 +4077,7 @@ type RepeatConnectionTestsRequest struct {
 
 func (x *RepeatConnectionTestsRequest) Reset() {
 	*x = RepeatConnectionTestsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4016,7 +4089,7 @@ func (x *RepeatConnectionTestsRequest) String() string {
 func (*RepeatConnectionTestsRequest) ProtoMessage() {}
 
 func (x *RepeatConnectionTestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4029,7 +4102,7 @@ func (x *RepeatConnectionTestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatConnectionTestsRequest.ProtoReflect.Descriptor instead.
 func (*RepeatConnectionTestsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RepeatConnectionTestsRequest) GetPaths() []string {
@@ -4047,7 +4120,7 @@ type RepeatConnectionTestsResponse struct {
 
 func (x *RepeatConnectionTestsResponse) Reset() {
 	*x = RepeatConnectionTestsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4059,7 +4132,7 @@ func (x *RepeatConnectionTestsResponse) String() string {
 func (*RepeatConnectionTestsResponse) ProtoMessage() {}
 
 func (x *RepeatConnectionTestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4072,7 +4145,7 @@ func (x *RepeatConnectionTestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatConnectionTestsResponse.ProtoReflect.Descriptor instead.
 func (*RepeatConnectionTestsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 type ShowInflightRequest struct {
@@ -4089,7 +4162,7 @@ type ShowInflightRequest struct {
 
 func (x *ShowInflightRequest) Reset() {
 	*x = ShowInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4174,7 @@ func (x *ShowInflightRequest) String() string {
 func (*ShowInflightRequest) ProtoMessage() {}
 
 func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4187,7 @@ func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightRequest.ProtoReflect.Descriptor instead.
 func (*ShowInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ShowInflightRequest) GetMessageId() string {
@@ -4153,7 +4226,7 @@ type InflightStep struct {
 
 func (x *InflightStep) Reset() {
 	*x = InflightStep{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4238,7 @@ func (x *InflightStep) String() string {
 func (*InflightStep) ProtoMessage() {}
 
 func (x *InflightStep) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4251,7 @@ func (x *InflightStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightStep.ProtoReflect.Descriptor instead.
 func (*InflightStep) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *InflightStep) GetId() string {
@@ -4224,7 +4297,7 @@ type ShowInflightResponse struct {
 
 func (x *ShowInflightResponse) Reset() {
 	*x = ShowInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4309,7 @@ func (x *ShowInflightResponse) String() string {
 func (*ShowInflightResponse) ProtoMessage() {}
 
 func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4322,7 @@ func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightResponse.ProtoReflect.Descriptor instead.
 func (*ShowInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ShowInflightResponse) GetNodeId() string {
@@ -4322,7 +4395,7 @@ type ReleaseInflightRequest struct {
 
 func (x *ReleaseInflightRequest) Reset() {
 	*x = ReleaseInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4407,7 @@ func (x *ReleaseInflightRequest) String() string {
 func (*ReleaseInflightRequest) ProtoMessage() {}
 
 func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4420,7 @@ func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReleaseInflightRequest) GetMessageId() string {
@@ -4385,7 +4458,7 @@ type ReleaseInflightResponse struct {
 
 func (x *ReleaseInflightResponse) Reset() {
 	*x = ReleaseInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4470,7 @@ func (x *ReleaseInflightResponse) String() string {
 func (*ReleaseInflightResponse) ProtoMessage() {}
 
 func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4483,7 @@ func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseInflightResponse) GetOutcome() string {
@@ -4452,7 +4525,7 @@ type DropInflightRequest struct {
 
 func (x *DropInflightRequest) Reset() {
 	*x = DropInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4537,7 @@ func (x *DropInflightRequest) String() string {
 func (*DropInflightRequest) ProtoMessage() {}
 
 func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4550,7 @@ func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightRequest.ProtoReflect.Descriptor instead.
 func (*DropInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DropInflightRequest) GetMessageId() string {
@@ -4531,7 +4604,7 @@ type DropInflightResponse struct {
 
 func (x *DropInflightResponse) Reset() {
 	*x = DropInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4543,7 +4616,7 @@ func (x *DropInflightResponse) String() string {
 func (*DropInflightResponse) ProtoMessage() {}
 
 func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4556,7 +4629,7 @@ func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightResponse.ProtoReflect.Descriptor instead.
 func (*DropInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DropInflightResponse) GetDropped() bool {
@@ -4603,7 +4676,7 @@ type FailInflightRequest struct {
 
 func (x *FailInflightRequest) Reset() {
 	*x = FailInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4615,7 +4688,7 @@ func (x *FailInflightRequest) String() string {
 func (*FailInflightRequest) ProtoMessage() {}
 
 func (x *FailInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4628,7 +4701,7 @@ func (x *FailInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailInflightRequest.ProtoReflect.Descriptor instead.
 func (*FailInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FailInflightRequest) GetMessageId() string {
@@ -4671,7 +4744,7 @@ type FailInflightResponse struct {
 
 func (x *FailInflightResponse) Reset() {
 	*x = FailInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4683,7 +4756,7 @@ func (x *FailInflightResponse) String() string {
 func (*FailInflightResponse) ProtoMessage() {}
 
 func (x *FailInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4696,7 +4769,7 @@ func (x *FailInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailInflightResponse.ProtoReflect.Descriptor instead.
 func (*FailInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FailInflightResponse) GetMessageId() string {
@@ -4722,7 +4795,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +4807,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +4820,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BackupRequest) GetWho() string {
@@ -4767,7 +4840,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4852,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4792,7 +4865,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -4818,7 +4891,7 @@ type ControlWorkflowsRequest struct {
 
 func (x *ControlWorkflowsRequest) Reset() {
 	*x = ControlWorkflowsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +4903,7 @@ func (x *ControlWorkflowsRequest) String() string {
 func (*ControlWorkflowsRequest) ProtoMessage() {}
 
 func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +4916,7 @@ func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsRequest.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ControlWorkflowsRequest) GetId() string {
@@ -4886,7 +4959,7 @@ type ControlWorkflowsResponse struct {
 
 func (x *ControlWorkflowsResponse) Reset() {
 	*x = ControlWorkflowsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +4971,7 @@ func (x *ControlWorkflowsResponse) String() string {
 func (*ControlWorkflowsResponse) ProtoMessage() {}
 
 func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4911,7 +4984,7 @@ func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsResponse.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
@@ -4944,7 +5017,7 @@ type CountersRequest struct {
 
 func (x *CountersRequest) Reset() {
 	*x = CountersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4956,7 +5029,7 @@ func (x *CountersRequest) String() string {
 func (*CountersRequest) ProtoMessage() {}
 
 func (x *CountersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4969,7 +5042,7 @@ func (x *CountersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountersRequest.ProtoReflect.Descriptor instead.
 func (*CountersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CountersRequest) GetName() string {
@@ -5009,7 +5082,7 @@ type CountersResponse struct {
 
 func (x *CountersResponse) Reset() {
 	*x = CountersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5094,7 @@ func (x *CountersResponse) String() string {
 func (*CountersResponse) ProtoMessage() {}
 
 func (x *CountersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5107,7 @@ func (x *CountersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountersResponse.ProtoReflect.Descriptor instead.
 func (*CountersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CountersResponse) GetCounters() []*Counter {
@@ -5061,7 +5134,7 @@ type Counter struct {
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5073,7 +5146,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5086,7 +5159,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Counter) GetName() string {
@@ -5137,7 +5210,7 @@ type WorkflowChangesRequest struct {
 
 func (x *WorkflowChangesRequest) Reset() {
 	*x = WorkflowChangesRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5149,7 +5222,7 @@ func (x *WorkflowChangesRequest) String() string {
 func (*WorkflowChangesRequest) ProtoMessage() {}
 
 func (x *WorkflowChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5162,7 +5235,7 @@ func (x *WorkflowChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowChangesRequest.ProtoReflect.Descriptor instead.
 func (*WorkflowChangesRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WorkflowChangesRequest) GetId() string {
@@ -5218,7 +5291,7 @@ type WorkflowChangesResponse struct {
 
 func (x *WorkflowChangesResponse) Reset() {
 	*x = WorkflowChangesResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5303,7 @@ func (x *WorkflowChangesResponse) String() string {
 func (*WorkflowChangesResponse) ProtoMessage() {}
 
 func (x *WorkflowChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5316,7 @@ func (x *WorkflowChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowChangesResponse.ProtoReflect.Descriptor instead.
 func (*WorkflowChangesResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WorkflowChangesResponse) GetId() string {
@@ -5283,7 +5356,7 @@ type ListState struct {
 
 func (x *ListState) Reset() {
 	*x = ListState{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5295,7 +5368,7 @@ func (x *ListState) String() string {
 func (*ListState) ProtoMessage() {}
 
 func (x *ListState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5308,7 +5381,7 @@ func (x *ListState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListState.ProtoReflect.Descriptor instead.
 func (*ListState) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListState) GetKeys() uint32 {
@@ -5385,7 +5458,7 @@ type ListReport struct {
 
 func (x *ListReport) Reset() {
 	*x = ListReport{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5470,7 @@ func (x *ListReport) String() string {
 func (*ListReport) ProtoMessage() {}
 
 func (x *ListReport) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5483,7 @@ func (x *ListReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReport.ProtoReflect.Descriptor instead.
 func (*ListReport) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListReport) GetFile() string {
@@ -5483,7 +5556,7 @@ type WorkflowPositionRequest struct {
 
 func (x *WorkflowPositionRequest) Reset() {
 	*x = WorkflowPositionRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5568,7 @@ func (x *WorkflowPositionRequest) String() string {
 func (*WorkflowPositionRequest) ProtoMessage() {}
 
 func (x *WorkflowPositionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5581,7 @@ func (x *WorkflowPositionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowPositionRequest.ProtoReflect.Descriptor instead.
 func (*WorkflowPositionRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WorkflowPositionRequest) GetId() string {
@@ -5545,7 +5618,7 @@ type WorkflowPositionResponse struct {
 
 func (x *WorkflowPositionResponse) Reset() {
 	*x = WorkflowPositionResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5630,7 @@ func (x *WorkflowPositionResponse) String() string {
 func (*WorkflowPositionResponse) ProtoMessage() {}
 
 func (x *WorkflowPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5643,7 @@ func (x *WorkflowPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowPositionResponse.ProtoReflect.Descriptor instead.
 func (*WorkflowPositionResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WorkflowPositionResponse) GetId() string {
@@ -5619,7 +5692,7 @@ type ReadPosition struct {
 
 func (x *ReadPosition) Reset() {
 	*x = ReadPosition{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5704,7 @@ func (x *ReadPosition) String() string {
 func (*ReadPosition) ProtoMessage() {}
 
 func (x *ReadPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5717,7 @@ func (x *ReadPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadPosition.ProtoReflect.Descriptor instead.
 func (*ReadPosition) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReadPosition) GetValue() string {
@@ -5721,7 +5794,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5806,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5819,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReloadRequest) GetDryRun() bool {
@@ -5800,7 +5873,7 @@ type ReloadClusterRequest struct {
 
 func (x *ReloadClusterRequest) Reset() {
 	*x = ReloadClusterRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +5885,7 @@ func (x *ReloadClusterRequest) String() string {
 func (*ReloadClusterRequest) ProtoMessage() {}
 
 func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +5898,7 @@ func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterRequest.ProtoReflect.Descriptor instead.
 func (*ReloadClusterRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReloadClusterRequest) GetDryRun() bool {
@@ -5868,7 +5941,7 @@ type ReloadClusterResponse struct {
 
 func (x *ReloadClusterResponse) Reset() {
 	*x = ReloadClusterResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5880,7 +5953,7 @@ func (x *ReloadClusterResponse) String() string {
 func (*ReloadClusterResponse) ProtoMessage() {}
 
 func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5893,7 +5966,7 @@ func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterResponse.ProtoReflect.Descriptor instead.
 func (*ReloadClusterResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReloadClusterResponse) GetNodes() []*NodeReload {
@@ -5932,7 +6005,7 @@ type NodeReload struct {
 
 func (x *NodeReload) Reset() {
 	*x = NodeReload{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6017,7 @@ func (x *NodeReload) String() string {
 func (*NodeReload) ProtoMessage() {}
 
 func (x *NodeReload) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6030,7 @@ func (x *NodeReload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReload.ProtoReflect.Descriptor instead.
 func (*NodeReload) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *NodeReload) GetNodeId() string {
@@ -6032,7 +6105,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6044,7 +6117,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6057,7 +6130,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReloadResponse) GetUnchanged() []string {
@@ -6159,7 +6232,7 @@ type DeployRequest struct {
 
 func (x *DeployRequest) Reset() {
 	*x = DeployRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6171,7 +6244,7 @@ func (x *DeployRequest) String() string {
 func (*DeployRequest) ProtoMessage() {}
 
 func (x *DeployRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6184,7 +6257,7 @@ func (x *DeployRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployRequest.ProtoReflect.Descriptor instead.
 func (*DeployRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeployRequest) GetDryRun() bool {
@@ -6254,7 +6327,7 @@ type DeployResponse struct {
 
 func (x *DeployResponse) Reset() {
 	*x = DeployResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6266,7 +6339,7 @@ func (x *DeployResponse) String() string {
 func (*DeployResponse) ProtoMessage() {}
 
 func (x *DeployResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6279,7 +6352,7 @@ func (x *DeployResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployResponse.ProtoReflect.Descriptor instead.
 func (*DeployResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeployResponse) GetDigest() string {
@@ -6336,7 +6409,7 @@ type ReleaseStatus struct {
 
 func (x *ReleaseStatus) Reset() {
 	*x = ReleaseStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6348,7 +6421,7 @@ func (x *ReleaseStatus) String() string {
 func (*ReleaseStatus) ProtoMessage() {}
 
 func (x *ReleaseStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6361,7 +6434,7 @@ func (x *ReleaseStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStatus.ProtoReflect.Descriptor instead.
 func (*ReleaseStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReleaseStatus) GetDigest() string {
@@ -6418,7 +6491,7 @@ type ExchangeReleaseRequest struct {
 
 func (x *ExchangeReleaseRequest) Reset() {
 	*x = ExchangeReleaseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6430,7 +6503,7 @@ func (x *ExchangeReleaseRequest) String() string {
 func (*ExchangeReleaseRequest) ProtoMessage() {}
 
 func (x *ExchangeReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6443,7 +6516,7 @@ func (x *ExchangeReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExchangeReleaseRequest) GetFetch() string {
@@ -6506,7 +6579,7 @@ type ExchangeReleaseResponse struct {
 
 func (x *ExchangeReleaseResponse) Reset() {
 	*x = ExchangeReleaseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6518,7 +6591,7 @@ func (x *ExchangeReleaseResponse) String() string {
 func (*ExchangeReleaseResponse) ProtoMessage() {}
 
 func (x *ExchangeReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6531,7 +6604,7 @@ func (x *ExchangeReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ExchangeReleaseResponse) GetRecord() *ReleaseRecord {
@@ -6596,7 +6669,7 @@ type ReleaseRecord struct {
 
 func (x *ReleaseRecord) Reset() {
 	*x = ReleaseRecord{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6681,7 @@ func (x *ReleaseRecord) String() string {
 func (*ReleaseRecord) ProtoMessage() {}
 
 func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6694,7 @@ func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ReleaseRecord) GetSerial() int64 {
@@ -6714,7 +6787,7 @@ type ShareKeysRequest struct {
 
 func (x *ShareKeysRequest) Reset() {
 	*x = ShareKeysRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6726,7 +6799,7 @@ func (x *ShareKeysRequest) String() string {
 func (*ShareKeysRequest) ProtoMessage() {}
 
 func (x *ShareKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6739,7 +6812,7 @@ func (x *ShareKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareKeysRequest.ProtoReflect.Descriptor instead.
 func (*ShareKeysRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShareKeysRequest) GetPath() string {
@@ -6774,7 +6847,7 @@ type ShareKeysResponse struct {
 
 func (x *ShareKeysResponse) Reset() {
 	*x = ShareKeysResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6786,7 +6859,7 @@ func (x *ShareKeysResponse) String() string {
 func (*ShareKeysResponse) ProtoMessage() {}
 
 func (x *ShareKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6799,7 +6872,7 @@ func (x *ShareKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareKeysResponse.ProtoReflect.Descriptor instead.
 func (*ShareKeysResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ShareKeysResponse) GetCluster() string {
@@ -6826,7 +6899,7 @@ type ExchangeKeysRequest struct {
 
 func (x *ExchangeKeysRequest) Reset() {
 	*x = ExchangeKeysRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +6911,7 @@ func (x *ExchangeKeysRequest) String() string {
 func (*ExchangeKeysRequest) ProtoMessage() {}
 
 func (x *ExchangeKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +6924,7 @@ func (x *ExchangeKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeKeysRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExchangeKeysRequest) GetFile() []byte {
@@ -6877,7 +6950,7 @@ type NodeKeys struct {
 
 func (x *NodeKeys) Reset() {
 	*x = NodeKeys{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +6962,7 @@ func (x *NodeKeys) String() string {
 func (*NodeKeys) ProtoMessage() {}
 
 func (x *NodeKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +6975,7 @@ func (x *NodeKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeys.ProtoReflect.Descriptor instead.
 func (*NodeKeys) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *NodeKeys) GetNodeId() string {
@@ -6950,7 +7023,7 @@ type AcceptLossRequest struct {
 
 func (x *AcceptLossRequest) Reset() {
 	*x = AcceptLossRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7035,7 @@ func (x *AcceptLossRequest) String() string {
 func (*AcceptLossRequest) ProtoMessage() {}
 
 func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7048,7 @@ func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossRequest.ProtoReflect.Descriptor instead.
 func (*AcceptLossRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AcceptLossRequest) GetWho() string {
@@ -7004,7 +7077,7 @@ type AcceptLossResponse struct {
 
 func (x *AcceptLossResponse) Reset() {
 	*x = AcceptLossResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7016,7 +7089,7 @@ func (x *AcceptLossResponse) String() string {
 func (*AcceptLossResponse) ProtoMessage() {}
 
 func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7029,7 +7102,7 @@ func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossResponse.ProtoReflect.Descriptor instead.
 func (*AcceptLossResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AcceptLossResponse) GetPosition() uint64 {
@@ -7090,7 +7163,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7102,7 +7175,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7115,7 +7188,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -7172,7 +7245,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7257,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7270,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *HandoverResponse) GetTerm() *v12.Term {
@@ -7275,7 +7348,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +7360,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +7373,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{77}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -7331,7 +7404,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7343,7 +7416,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7356,7 +7429,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{78}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -7393,7 +7466,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7405,7 +7478,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7418,7 +7491,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{79}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -7451,7 +7524,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7463,7 +7536,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7476,7 +7549,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{80}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -7500,7 +7573,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7512,7 +7585,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7525,7 +7598,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{81}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -7560,7 +7633,7 @@ type SharedSettings struct {
 
 func (x *SharedSettings) Reset() {
 	*x = SharedSettings{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +7645,7 @@ func (x *SharedSettings) String() string {
 func (*SharedSettings) ProtoMessage() {}
 
 func (x *SharedSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +7658,7 @@ func (x *SharedSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedSettings.ProtoReflect.Descriptor instead.
 func (*SharedSettings) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SharedSettings) GetValues() map[string]string {
@@ -7610,7 +7683,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +7695,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +7708,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -7672,7 +7745,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7757,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +7770,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -7724,7 +7797,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7736,7 +7809,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7749,7 +7822,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -7803,14 +7876,16 @@ type WorkflowStatus struct {
 	// With order-by: the messages that wait for their turn.
 	WaitingForTurn uint64 `protobuf:"varint,70,opt,name=waiting_for_turn,json=waitingForTurn,proto3" json:"waiting_for_turn,omitempty"`
 	// With order-by: the values that a failed or held message blocks.
-	BlockedKeys   uint64 `protobuf:"varint,71,opt,name=blocked_keys,json=blockedKeys,proto3" json:"blocked_keys,omitempty"`
+	BlockedKeys uint64 `protobuf:"varint,71,opt,name=blocked_keys,json=blockedKeys,proto3" json:"blocked_keys,omitempty"`
+	// received and failed count a message again at each attempt, and these do not. Missing from versions up to 0.7.0.
+	Distinct      *DistinctCounts `protobuf:"bytes,72,opt,name=distinct,proto3" json:"distinct,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7822,7 +7897,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7835,7 +7910,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{86}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -7985,6 +8060,13 @@ func (x *WorkflowStatus) GetBlockedKeys() uint64 {
 	return 0
 }
 
+func (x *WorkflowStatus) GetDistinct() *DistinctCounts {
+	if x != nil {
+		return x.Distinct
+	}
+	return nil
+}
+
 // Account follows the parts of a workflow's messages through one mastership: received + added is the sum of all others.
 type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8016,7 +8098,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[87]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8028,7 +8110,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[87]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8041,7 +8123,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{87}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -8147,7 +8229,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[88]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8159,7 +8241,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[88]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8172,7 +8254,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{88}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -8251,7 +8333,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[89]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8263,7 +8345,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[89]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8276,7 +8358,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{89}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -8308,7 +8390,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[90]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8320,7 +8402,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[90]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8333,7 +8415,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{90}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -8378,7 +8460,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[91]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8390,7 +8472,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[91]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8403,7 +8485,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{91}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -8486,7 +8568,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[92]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8498,7 +8580,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[92]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8511,7 +8593,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{92}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -8631,7 +8713,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[93]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8643,7 +8725,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[93]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8656,7 +8738,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{93}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -8692,7 +8774,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[94]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8704,7 +8786,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[94]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8717,7 +8799,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{94}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -8764,7 +8846,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[95]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8776,7 +8858,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[95]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8789,7 +8871,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{95}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -8855,7 +8937,7 @@ type ControlProgramRequest struct {
 
 func (x *ControlProgramRequest) Reset() {
 	*x = ControlProgramRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[96]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8867,7 +8949,7 @@ func (x *ControlProgramRequest) String() string {
 func (*ControlProgramRequest) ProtoMessage() {}
 
 func (x *ControlProgramRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[96]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8880,7 +8962,7 @@ func (x *ControlProgramRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlProgramRequest.ProtoReflect.Descriptor instead.
 func (*ControlProgramRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{96}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ControlProgramRequest) GetAction() string {
@@ -8915,7 +8997,7 @@ type ControlProgramResponse struct {
 
 func (x *ControlProgramResponse) Reset() {
 	*x = ControlProgramResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[97]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8927,7 +9009,7 @@ func (x *ControlProgramResponse) String() string {
 func (*ControlProgramResponse) ProtoMessage() {}
 
 func (x *ControlProgramResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[97]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8940,7 +9022,7 @@ func (x *ControlProgramResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlProgramResponse.ProtoReflect.Descriptor instead.
 func (*ControlProgramResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{97}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ControlProgramResponse) GetNodeId() string {
@@ -8976,7 +9058,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[98]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8988,7 +9070,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[98]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9001,7 +9083,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{98}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Figure) GetName() string {
@@ -9139,7 +9221,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[99]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9151,7 +9233,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[99]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9164,7 +9246,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{99}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -9512,7 +9594,7 @@ type QueueStatus struct {
 
 func (x *QueueStatus) Reset() {
 	*x = QueueStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[100]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9524,7 +9606,7 @@ func (x *QueueStatus) String() string {
 func (*QueueStatus) ProtoMessage() {}
 
 func (x *QueueStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[100]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9537,7 +9619,7 @@ func (x *QueueStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueStatus.ProtoReflect.Descriptor instead.
 func (*QueueStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{100}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *QueueStatus) GetName() string {
@@ -9597,7 +9679,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[101]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9609,7 +9691,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[101]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9622,7 +9704,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{101}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{102}
 }
 
 type AspectsResponse struct {
@@ -9642,7 +9724,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[102]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9654,7 +9736,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[102]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9667,7 +9749,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{102}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -9733,7 +9815,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[103]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9745,7 +9827,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[103]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9758,7 +9840,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{103}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -9832,7 +9914,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[104]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9844,7 +9926,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[104]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9857,7 +9939,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{104}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -9910,7 +9992,7 @@ type RetryChoice struct {
 
 func (x *RetryChoice) Reset() {
 	*x = RetryChoice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[105]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9922,7 +10004,7 @@ func (x *RetryChoice) String() string {
 func (*RetryChoice) ProtoMessage() {}
 
 func (x *RetryChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[105]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9935,7 +10017,7 @@ func (x *RetryChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryChoice.ProtoReflect.Descriptor instead.
 func (*RetryChoice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{105}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RetryChoice) GetFromStart() bool {
@@ -9979,7 +10061,7 @@ type RetryPlan struct {
 
 func (x *RetryPlan) Reset() {
 	*x = RetryPlan{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[106]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9991,7 +10073,7 @@ func (x *RetryPlan) String() string {
 func (*RetryPlan) ProtoMessage() {}
 
 func (x *RetryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[106]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10004,7 +10086,7 @@ func (x *RetryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryPlan.ProtoReflect.Descriptor instead.
 func (*RetryPlan) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{106}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RetryPlan) GetMessageId() string {
@@ -10063,7 +10145,7 @@ type RetryPreview struct {
 
 func (x *RetryPreview) Reset() {
 	*x = RetryPreview{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10075,7 +10157,7 @@ func (x *RetryPreview) String() string {
 func (*RetryPreview) ProtoMessage() {}
 
 func (x *RetryPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[107]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10088,7 +10170,7 @@ func (x *RetryPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryPreview.ProtoReflect.Descriptor instead.
 func (*RetryPreview) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{107}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RetryPreview) GetPlan() *RetryPlan {
@@ -10126,7 +10208,7 @@ type PlannedWrite struct {
 
 func (x *PlannedWrite) Reset() {
 	*x = PlannedWrite{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[108]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10138,7 +10220,7 @@ func (x *PlannedWrite) String() string {
 func (*PlannedWrite) ProtoMessage() {}
 
 func (x *PlannedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[108]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10151,7 +10233,7 @@ func (x *PlannedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedWrite.ProtoReflect.Descriptor instead.
 func (*PlannedWrite) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{108}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PlannedWrite) GetStep() string {
@@ -10305,7 +10387,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\voutdated_by\x18P \x01(\tR\n" +
 	"outdatedBy\x12>\n" +
 	"\x05retry\x18Z \x01(\v2#.understudy.control.v1.RetryPreviewH\x00R\x05retry\x88\x01\x01B\b\n" +
-	"\x06_retry\"\xad\x03\n" +
+	"\x06_retry\"\xf6\x03\n" +
 	"\x11ListFailedRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x12\n" +
@@ -10321,7 +10403,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rwith_previews\x18Z \x01(\bR\fwithPreviews\x12A\n" +
 	"\tworkflows\x18\x96\x01 \x01(\v2\".understudy.history.v1.WorkflowSetR\tworkflows\x12 \n" +
 	"\vmessage_ids\x18\x97\x01 \x03(\tR\n" +
-	"messageIds\"\xe6\x01\n" +
+	"messageIds\x12G\n" +
+	"\rkey_workflows\x18F \x01(\v2\".understudy.history.v1.WorkflowSetR\fkeyWorkflows\"\xe6\x01\n" +
 	"\vFailedCause\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x1d\n" +
@@ -10419,14 +10502,18 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\bR\x06worker\x12%\n" +
 	"\x0eadapter_digest\x18\x03 \x01(\tR\radapterDigest\x12C\n" +
-	"\tworkflows\x18\x04 \x03(\v2%.understudy.control.v1.SharedWorkflowR\tworkflows\"\xa3\x01\n" +
+	"\tworkflows\x18\x04 \x03(\v2%.understudy.control.v1.SharedWorkflowR\tworkflows\"\xe6\x01\n" +
 	"\x0eSharedWorkflow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1a\n" +
 	"\breceived\x18\x03 \x01(\x04R\breceived\x12\x1a\n" +
 	"\bproduced\x18\x04 \x01(\x04R\bproduced\x12\x16\n" +
 	"\x06failed\x18\x05 \x01(\x04R\x06failed\x12\x1b\n" +
-	"\tin_flight\x18\x06 \x01(\x04R\binFlight\"b\n" +
+	"\tin_flight\x18\x06 \x01(\x04R\binFlight\x12A\n" +
+	"\bdistinct\x18F \x01(\v2%.understudy.control.v1.DistinctCountsR\bdistinct\"D\n" +
+	"\x0eDistinctCounts\x12\x1a\n" +
+	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
+	"\x06failed\x18\x02 \x01(\x04R\x06failed\"b\n" +
 	"\x12ReportShareRequest\x122\n" +
 	"\x05share\x18\x01 \x01(\v2\x1c.understudy.control.v1.ShareR\x05share\x12\x18\n" +
 	"\aleaving\x18\x02 \x01(\bR\aleaving\"\xe6\x01\n" +
@@ -10787,7 +10874,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"of_cluster\x18\x02 \x01(\bR\tofCluster\"-\n" +
 	"\x11TakeoversResponse\x12\x18\n" +
-	"\areports\x18\x01 \x03(\fR\areports\"\x91\x06\n" +
+	"\areports\x18\x01 \x03(\fR\areports\"\xd4\x06\n" +
 	"\x0eWorkflowStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
@@ -10813,7 +10900,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bposition\x18< \x01(\v2#.understudy.control.v1.ReadPositionR\bposition\x12:\n" +
 	"\achanges\x18b \x01(\v2 .understudy.control.v1.ListStateR\achanges\x12(\n" +
 	"\x10waiting_for_turn\x18F \x01(\x04R\x0ewaitingForTurn\x12!\n" +
-	"\fblocked_keys\x18G \x01(\x04R\vblockedKeys\"\xad\x02\n" +
+	"\fblocked_keys\x18G \x01(\x04R\vblockedKeys\x12A\n" +
+	"\bdistinct\x18H \x01(\v2%.understudy.control.v1.DistinctCountsR\bdistinct\"\xad\x02\n" +
 	"\aAccount\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x14\n" +
 	"\x05added\x18\x02 \x01(\x04R\x05added\x12\x16\n" +
@@ -11082,7 +11170,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),              // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),             // 1: understudy.control.v1.ForwardedResponse
@@ -11105,397 +11193,401 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*AdoptFailedRequest)(nil),            // 18: understudy.control.v1.AdoptFailedRequest
 	(*Share)(nil),                         // 19: understudy.control.v1.Share
 	(*SharedWorkflow)(nil),                // 20: understudy.control.v1.SharedWorkflow
-	(*ReportShareRequest)(nil),            // 21: understudy.control.v1.ReportShareRequest
-	(*ReportShareResponse)(nil),           // 22: understudy.control.v1.ReportShareResponse
-	(*AdoptFailedResponse)(nil),           // 23: understudy.control.v1.AdoptFailedResponse
-	(*InflightMessage)(nil),               // 24: understudy.control.v1.InflightMessage
-	(*ListInflightRequest)(nil),           // 25: understudy.control.v1.ListInflightRequest
-	(*ListInflightResponse)(nil),          // 26: understudy.control.v1.ListInflightResponse
-	(*SearchInflightRequest)(nil),         // 27: understudy.control.v1.SearchInflightRequest
-	(*SearchInflightResponse)(nil),        // 28: understudy.control.v1.SearchInflightResponse
-	(*LocateMessagesRequest)(nil),         // 29: understudy.control.v1.LocateMessagesRequest
-	(*LocateMessagesResponse)(nil),        // 30: understudy.control.v1.LocateMessagesResponse
-	(*ListListenersRequest)(nil),          // 31: understudy.control.v1.ListListenersRequest
-	(*ListListenersResponse)(nil),         // 32: understudy.control.v1.ListListenersResponse
-	(*RepeatConnectionTestsRequest)(nil),  // 33: understudy.control.v1.RepeatConnectionTestsRequest
-	(*RepeatConnectionTestsResponse)(nil), // 34: understudy.control.v1.RepeatConnectionTestsResponse
-	(*ShowInflightRequest)(nil),           // 35: understudy.control.v1.ShowInflightRequest
-	(*InflightStep)(nil),                  // 36: understudy.control.v1.InflightStep
-	(*ShowInflightResponse)(nil),          // 37: understudy.control.v1.ShowInflightResponse
-	(*ReleaseInflightRequest)(nil),        // 38: understudy.control.v1.ReleaseInflightRequest
-	(*ReleaseInflightResponse)(nil),       // 39: understudy.control.v1.ReleaseInflightResponse
-	(*DropInflightRequest)(nil),           // 40: understudy.control.v1.DropInflightRequest
-	(*DropInflightResponse)(nil),          // 41: understudy.control.v1.DropInflightResponse
-	(*FailInflightRequest)(nil),           // 42: understudy.control.v1.FailInflightRequest
-	(*FailInflightResponse)(nil),          // 43: understudy.control.v1.FailInflightResponse
-	(*BackupRequest)(nil),                 // 44: understudy.control.v1.BackupRequest
-	(*BackupResponse)(nil),                // 45: understudy.control.v1.BackupResponse
-	(*ControlWorkflowsRequest)(nil),       // 46: understudy.control.v1.ControlWorkflowsRequest
-	(*ControlWorkflowsResponse)(nil),      // 47: understudy.control.v1.ControlWorkflowsResponse
-	(*CountersRequest)(nil),               // 48: understudy.control.v1.CountersRequest
-	(*CountersResponse)(nil),              // 49: understudy.control.v1.CountersResponse
-	(*Counter)(nil),                       // 50: understudy.control.v1.Counter
-	(*WorkflowChangesRequest)(nil),        // 51: understudy.control.v1.WorkflowChangesRequest
-	(*WorkflowChangesResponse)(nil),       // 52: understudy.control.v1.WorkflowChangesResponse
-	(*ListState)(nil),                     // 53: understudy.control.v1.ListState
-	(*ListReport)(nil),                    // 54: understudy.control.v1.ListReport
-	(*WorkflowPositionRequest)(nil),       // 55: understudy.control.v1.WorkflowPositionRequest
-	(*WorkflowPositionResponse)(nil),      // 56: understudy.control.v1.WorkflowPositionResponse
-	(*ReadPosition)(nil),                  // 57: understudy.control.v1.ReadPosition
-	(*ReloadRequest)(nil),                 // 58: understudy.control.v1.ReloadRequest
-	(*ReloadClusterRequest)(nil),          // 59: understudy.control.v1.ReloadClusterRequest
-	(*ReloadClusterResponse)(nil),         // 60: understudy.control.v1.ReloadClusterResponse
-	(*NodeReload)(nil),                    // 61: understudy.control.v1.NodeReload
-	(*ReloadResponse)(nil),                // 62: understudy.control.v1.ReloadResponse
-	(*DeployRequest)(nil),                 // 63: understudy.control.v1.DeployRequest
-	(*DeployResponse)(nil),                // 64: understudy.control.v1.DeployResponse
-	(*ReleaseStatus)(nil),                 // 65: understudy.control.v1.ReleaseStatus
-	(*ExchangeReleaseRequest)(nil),        // 66: understudy.control.v1.ExchangeReleaseRequest
-	(*ExchangeReleaseResponse)(nil),       // 67: understudy.control.v1.ExchangeReleaseResponse
-	(*ReleaseRecord)(nil),                 // 68: understudy.control.v1.ReleaseRecord
-	(*ShareKeysRequest)(nil),              // 69: understudy.control.v1.ShareKeysRequest
-	(*ShareKeysResponse)(nil),             // 70: understudy.control.v1.ShareKeysResponse
-	(*ExchangeKeysRequest)(nil),           // 71: understudy.control.v1.ExchangeKeysRequest
-	(*NodeKeys)(nil),                      // 72: understudy.control.v1.NodeKeys
-	(*AcceptLossRequest)(nil),             // 73: understudy.control.v1.AcceptLossRequest
-	(*AcceptLossResponse)(nil),            // 74: understudy.control.v1.AcceptLossResponse
-	(*HandoverRequest)(nil),               // 75: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),              // 76: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),                  // 77: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),                 // 78: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),          // 79: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),         // 80: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),                 // 81: understudy.control.v1.StatusRequest
-	(*SharedSettings)(nil),                // 82: understudy.control.v1.SharedSettings
-	(*NodeStatus)(nil),                    // 83: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),              // 84: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),             // 85: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),                // 86: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                       // 87: understudy.control.v1.Account
-	(*StepTotals)(nil),                    // 88: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),                    // 89: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),                   // 90: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),                 // 91: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),                  // 92: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),          // 93: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),         // 94: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),                 // 95: understudy.control.v1.ProgramStatus
-	(*ControlProgramRequest)(nil),         // 96: understudy.control.v1.ControlProgramRequest
-	(*ControlProgramResponse)(nil),        // 97: understudy.control.v1.ControlProgramResponse
-	(*Figure)(nil),                        // 98: understudy.control.v1.Figure
-	(*StatusResponse)(nil),                // 99: understudy.control.v1.StatusResponse
-	(*QueueStatus)(nil),                   // 100: understudy.control.v1.QueueStatus
-	(*AspectsRequest)(nil),                // 101: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),               // 102: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),                // 103: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),                   // 104: understudy.control.v1.AgentEvents
-	(*RetryChoice)(nil),                   // 105: understudy.control.v1.RetryChoice
-	(*RetryPlan)(nil),                     // 106: understudy.control.v1.RetryPlan
-	(*RetryPreview)(nil),                  // 107: understudy.control.v1.RetryPreview
-	(*PlannedWrite)(nil),                  // 108: understudy.control.v1.PlannedWrite
-	nil,                                   // 109: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                                   // 110: understudy.control.v1.RetryFailedBatchRequest.PreviewsEntry
-	nil,                                   // 111: understudy.control.v1.SharedSettings.ValuesEntry
-	nil,                                   // 112: understudy.control.v1.Figure.LabelsEntry
-	(*ProfileRequest)(nil),                // 113: understudy.control.v1.ProfileRequest
-	(*WatchRequest)(nil),                  // 114: understudy.control.v1.WatchRequest
-	(*ActivityExchange)(nil),              // 115: understudy.control.v1.ActivityExchange
-	(*ShowWorkflowRequest)(nil),           // 116: understudy.control.v1.ShowWorkflowRequest
-	(*ShowDefinitionRequest)(nil),         // 117: understudy.control.v1.ShowDefinitionRequest
-	(*ListReleasesRequest)(nil),           // 118: understudy.control.v1.ListReleasesRequest
-	(*ShowMapRequest)(nil),                // 119: understudy.control.v1.ShowMapRequest
-	(*ExchangeAgentRequest)(nil),          // 120: understudy.control.v1.ExchangeAgentRequest
-	(*ExchangeHealthRequest)(nil),         // 121: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),            // 122: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),       // 123: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),      // 124: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),               // 125: understudy.control.v1.ProfileResponse
-	(*WatchResponse)(nil),                 // 126: understudy.control.v1.WatchResponse
-	(*ShowWorkflowResponse)(nil),          // 127: understudy.control.v1.ShowWorkflowResponse
-	(*ShowDefinitionResponse)(nil),        // 128: understudy.control.v1.ShowDefinitionResponse
-	(*ListReleasesResponse)(nil),          // 129: understudy.control.v1.ListReleasesResponse
-	(*ShowMapResponse)(nil),               // 130: understudy.control.v1.ShowMapResponse
-	(*ExchangeAgentResponse)(nil),         // 131: understudy.control.v1.ExchangeAgentResponse
-	(*ExchangeHealthResponse)(nil),        // 132: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),           // 133: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),      // 134: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil),     // 135: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                        // 136: understudy.history.v1.Key
-	(*v1.WorkflowSet)(nil),                // 137: understudy.history.v1.WorkflowSet
-	(*v12.Position)(nil),                  // 138: understudy.cluster.v1.Position
-	(*v1.Stage)(nil),                      // 139: understudy.history.v1.Stage
-	(*v12.Term)(nil),                      // 140: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),                  // 141: understudy.failover.v1.HeardAge
-	(*IncidentQuery)(nil),                 // 142: understudy.control.v1.IncidentQuery
-	(v13.Role)(0),                         // 143: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),            // 144: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),            // 145: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                        // 146: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),       // 147: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),         // 148: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),        // 149: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),          // 150: understudy.audit.v1.ListAuditRequest
-	(*ChangeAgentRequest)(nil),            // 151: understudy.control.v1.ChangeAgentRequest
-	(*ActivityRequest)(nil),               // 152: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),      // 153: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),        // 154: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),       // 155: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),         // 156: understudy.audit.v1.ListAuditResponse
-	(*ChangeAgentResponse)(nil),           // 157: understudy.control.v1.ChangeAgentResponse
-	(*ActivityResponse)(nil),              // 158: understudy.control.v1.ActivityResponse
+	(*DistinctCounts)(nil),                // 21: understudy.control.v1.DistinctCounts
+	(*ReportShareRequest)(nil),            // 22: understudy.control.v1.ReportShareRequest
+	(*ReportShareResponse)(nil),           // 23: understudy.control.v1.ReportShareResponse
+	(*AdoptFailedResponse)(nil),           // 24: understudy.control.v1.AdoptFailedResponse
+	(*InflightMessage)(nil),               // 25: understudy.control.v1.InflightMessage
+	(*ListInflightRequest)(nil),           // 26: understudy.control.v1.ListInflightRequest
+	(*ListInflightResponse)(nil),          // 27: understudy.control.v1.ListInflightResponse
+	(*SearchInflightRequest)(nil),         // 28: understudy.control.v1.SearchInflightRequest
+	(*SearchInflightResponse)(nil),        // 29: understudy.control.v1.SearchInflightResponse
+	(*LocateMessagesRequest)(nil),         // 30: understudy.control.v1.LocateMessagesRequest
+	(*LocateMessagesResponse)(nil),        // 31: understudy.control.v1.LocateMessagesResponse
+	(*ListListenersRequest)(nil),          // 32: understudy.control.v1.ListListenersRequest
+	(*ListListenersResponse)(nil),         // 33: understudy.control.v1.ListListenersResponse
+	(*RepeatConnectionTestsRequest)(nil),  // 34: understudy.control.v1.RepeatConnectionTestsRequest
+	(*RepeatConnectionTestsResponse)(nil), // 35: understudy.control.v1.RepeatConnectionTestsResponse
+	(*ShowInflightRequest)(nil),           // 36: understudy.control.v1.ShowInflightRequest
+	(*InflightStep)(nil),                  // 37: understudy.control.v1.InflightStep
+	(*ShowInflightResponse)(nil),          // 38: understudy.control.v1.ShowInflightResponse
+	(*ReleaseInflightRequest)(nil),        // 39: understudy.control.v1.ReleaseInflightRequest
+	(*ReleaseInflightResponse)(nil),       // 40: understudy.control.v1.ReleaseInflightResponse
+	(*DropInflightRequest)(nil),           // 41: understudy.control.v1.DropInflightRequest
+	(*DropInflightResponse)(nil),          // 42: understudy.control.v1.DropInflightResponse
+	(*FailInflightRequest)(nil),           // 43: understudy.control.v1.FailInflightRequest
+	(*FailInflightResponse)(nil),          // 44: understudy.control.v1.FailInflightResponse
+	(*BackupRequest)(nil),                 // 45: understudy.control.v1.BackupRequest
+	(*BackupResponse)(nil),                // 46: understudy.control.v1.BackupResponse
+	(*ControlWorkflowsRequest)(nil),       // 47: understudy.control.v1.ControlWorkflowsRequest
+	(*ControlWorkflowsResponse)(nil),      // 48: understudy.control.v1.ControlWorkflowsResponse
+	(*CountersRequest)(nil),               // 49: understudy.control.v1.CountersRequest
+	(*CountersResponse)(nil),              // 50: understudy.control.v1.CountersResponse
+	(*Counter)(nil),                       // 51: understudy.control.v1.Counter
+	(*WorkflowChangesRequest)(nil),        // 52: understudy.control.v1.WorkflowChangesRequest
+	(*WorkflowChangesResponse)(nil),       // 53: understudy.control.v1.WorkflowChangesResponse
+	(*ListState)(nil),                     // 54: understudy.control.v1.ListState
+	(*ListReport)(nil),                    // 55: understudy.control.v1.ListReport
+	(*WorkflowPositionRequest)(nil),       // 56: understudy.control.v1.WorkflowPositionRequest
+	(*WorkflowPositionResponse)(nil),      // 57: understudy.control.v1.WorkflowPositionResponse
+	(*ReadPosition)(nil),                  // 58: understudy.control.v1.ReadPosition
+	(*ReloadRequest)(nil),                 // 59: understudy.control.v1.ReloadRequest
+	(*ReloadClusterRequest)(nil),          // 60: understudy.control.v1.ReloadClusterRequest
+	(*ReloadClusterResponse)(nil),         // 61: understudy.control.v1.ReloadClusterResponse
+	(*NodeReload)(nil),                    // 62: understudy.control.v1.NodeReload
+	(*ReloadResponse)(nil),                // 63: understudy.control.v1.ReloadResponse
+	(*DeployRequest)(nil),                 // 64: understudy.control.v1.DeployRequest
+	(*DeployResponse)(nil),                // 65: understudy.control.v1.DeployResponse
+	(*ReleaseStatus)(nil),                 // 66: understudy.control.v1.ReleaseStatus
+	(*ExchangeReleaseRequest)(nil),        // 67: understudy.control.v1.ExchangeReleaseRequest
+	(*ExchangeReleaseResponse)(nil),       // 68: understudy.control.v1.ExchangeReleaseResponse
+	(*ReleaseRecord)(nil),                 // 69: understudy.control.v1.ReleaseRecord
+	(*ShareKeysRequest)(nil),              // 70: understudy.control.v1.ShareKeysRequest
+	(*ShareKeysResponse)(nil),             // 71: understudy.control.v1.ShareKeysResponse
+	(*ExchangeKeysRequest)(nil),           // 72: understudy.control.v1.ExchangeKeysRequest
+	(*NodeKeys)(nil),                      // 73: understudy.control.v1.NodeKeys
+	(*AcceptLossRequest)(nil),             // 74: understudy.control.v1.AcceptLossRequest
+	(*AcceptLossResponse)(nil),            // 75: understudy.control.v1.AcceptLossResponse
+	(*HandoverRequest)(nil),               // 76: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),              // 77: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),                  // 78: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),                 // 79: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),          // 80: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),         // 81: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),                 // 82: understudy.control.v1.StatusRequest
+	(*SharedSettings)(nil),                // 83: understudy.control.v1.SharedSettings
+	(*NodeStatus)(nil),                    // 84: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),              // 85: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),             // 86: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),                // 87: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                       // 88: understudy.control.v1.Account
+	(*StepTotals)(nil),                    // 89: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),                    // 90: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),                   // 91: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),                 // 92: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),                  // 93: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),          // 94: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),         // 95: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),                 // 96: understudy.control.v1.ProgramStatus
+	(*ControlProgramRequest)(nil),         // 97: understudy.control.v1.ControlProgramRequest
+	(*ControlProgramResponse)(nil),        // 98: understudy.control.v1.ControlProgramResponse
+	(*Figure)(nil),                        // 99: understudy.control.v1.Figure
+	(*StatusResponse)(nil),                // 100: understudy.control.v1.StatusResponse
+	(*QueueStatus)(nil),                   // 101: understudy.control.v1.QueueStatus
+	(*AspectsRequest)(nil),                // 102: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),               // 103: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),                // 104: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),                   // 105: understudy.control.v1.AgentEvents
+	(*RetryChoice)(nil),                   // 106: understudy.control.v1.RetryChoice
+	(*RetryPlan)(nil),                     // 107: understudy.control.v1.RetryPlan
+	(*RetryPreview)(nil),                  // 108: understudy.control.v1.RetryPreview
+	(*PlannedWrite)(nil),                  // 109: understudy.control.v1.PlannedWrite
+	nil,                                   // 110: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                                   // 111: understudy.control.v1.RetryFailedBatchRequest.PreviewsEntry
+	nil,                                   // 112: understudy.control.v1.SharedSettings.ValuesEntry
+	nil,                                   // 113: understudy.control.v1.Figure.LabelsEntry
+	(*ProfileRequest)(nil),                // 114: understudy.control.v1.ProfileRequest
+	(*WatchRequest)(nil),                  // 115: understudy.control.v1.WatchRequest
+	(*ActivityExchange)(nil),              // 116: understudy.control.v1.ActivityExchange
+	(*ShowWorkflowRequest)(nil),           // 117: understudy.control.v1.ShowWorkflowRequest
+	(*ShowDefinitionRequest)(nil),         // 118: understudy.control.v1.ShowDefinitionRequest
+	(*ListReleasesRequest)(nil),           // 119: understudy.control.v1.ListReleasesRequest
+	(*ShowMapRequest)(nil),                // 120: understudy.control.v1.ShowMapRequest
+	(*ExchangeAgentRequest)(nil),          // 121: understudy.control.v1.ExchangeAgentRequest
+	(*ExchangeHealthRequest)(nil),         // 122: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),            // 123: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),       // 124: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),      // 125: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),               // 126: understudy.control.v1.ProfileResponse
+	(*WatchResponse)(nil),                 // 127: understudy.control.v1.WatchResponse
+	(*ShowWorkflowResponse)(nil),          // 128: understudy.control.v1.ShowWorkflowResponse
+	(*ShowDefinitionResponse)(nil),        // 129: understudy.control.v1.ShowDefinitionResponse
+	(*ListReleasesResponse)(nil),          // 130: understudy.control.v1.ListReleasesResponse
+	(*ShowMapResponse)(nil),               // 131: understudy.control.v1.ShowMapResponse
+	(*ExchangeAgentResponse)(nil),         // 132: understudy.control.v1.ExchangeAgentResponse
+	(*ExchangeHealthResponse)(nil),        // 133: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),           // 134: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),      // 135: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil),     // 136: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                        // 137: understudy.history.v1.Key
+	(*v1.WorkflowSet)(nil),                // 138: understudy.history.v1.WorkflowSet
+	(*v12.Position)(nil),                  // 139: understudy.cluster.v1.Position
+	(*v1.Stage)(nil),                      // 140: understudy.history.v1.Stage
+	(*v12.Term)(nil),                      // 141: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),                  // 142: understudy.failover.v1.HeardAge
+	(*IncidentQuery)(nil),                 // 143: understudy.control.v1.IncidentQuery
+	(v13.Role)(0),                         // 144: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),            // 145: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),            // 146: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                        // 147: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),       // 148: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),         // 149: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),        // 150: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),          // 151: understudy.audit.v1.ListAuditRequest
+	(*ChangeAgentRequest)(nil),            // 152: understudy.control.v1.ChangeAgentRequest
+	(*ActivityRequest)(nil),               // 153: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),      // 154: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),        // 155: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),       // 156: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),         // 157: understudy.audit.v1.ListAuditResponse
+	(*ChangeAgentResponse)(nil),           // 158: understudy.control.v1.ChangeAgentResponse
+	(*ActivityResponse)(nil),              // 159: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
-	38,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
-	40,  // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
-	42,  // 2: understudy.control.v1.ForwardedRequest.fail_inflight:type_name -> understudy.control.v1.FailInflightRequest
+	39,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
+	41,  // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
+	43,  // 2: understudy.control.v1.ForwardedRequest.fail_inflight:type_name -> understudy.control.v1.FailInflightRequest
 	9,   // 3: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
 	16,  // 4: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
-	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	81,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	113, // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
-	114, // 9: understudy.control.v1.ForwardedRequest.watch:type_name -> understudy.control.v1.WatchRequest
-	115, // 10: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	84,  // 11: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	26,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
+	82,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	114, // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	115, // 9: understudy.control.v1.ForwardedRequest.watch:type_name -> understudy.control.v1.WatchRequest
+	116, // 10: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	85,  // 11: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 12: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	35,  // 13: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	75,  // 14: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	46,  // 15: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	55,  // 16: understudy.control.v1.ForwardedRequest.workflow_position:type_name -> understudy.control.v1.WorkflowPositionRequest
-	51,  // 17: understudy.control.v1.ForwardedRequest.workflow_changes:type_name -> understudy.control.v1.WorkflowChangesRequest
-	48,  // 18: understudy.control.v1.ForwardedRequest.counters:type_name -> understudy.control.v1.CountersRequest
-	96,  // 19: understudy.control.v1.ForwardedRequest.control_program:type_name -> understudy.control.v1.ControlProgramRequest
-	116, // 20: understudy.control.v1.ForwardedRequest.show_workflow:type_name -> understudy.control.v1.ShowWorkflowRequest
-	117, // 21: understudy.control.v1.ForwardedRequest.show_definition:type_name -> understudy.control.v1.ShowDefinitionRequest
-	118, // 22: understudy.control.v1.ForwardedRequest.list_releases:type_name -> understudy.control.v1.ListReleasesRequest
-	119, // 23: understudy.control.v1.ForwardedRequest.show_map:type_name -> understudy.control.v1.ShowMapRequest
-	27,  // 24: understudy.control.v1.ForwardedRequest.search_inflight:type_name -> understudy.control.v1.SearchInflightRequest
-	29,  // 25: understudy.control.v1.ForwardedRequest.locate_messages:type_name -> understudy.control.v1.LocateMessagesRequest
+	36,  // 13: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	76,  // 14: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	47,  // 15: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	56,  // 16: understudy.control.v1.ForwardedRequest.workflow_position:type_name -> understudy.control.v1.WorkflowPositionRequest
+	52,  // 17: understudy.control.v1.ForwardedRequest.workflow_changes:type_name -> understudy.control.v1.WorkflowChangesRequest
+	49,  // 18: understudy.control.v1.ForwardedRequest.counters:type_name -> understudy.control.v1.CountersRequest
+	97,  // 19: understudy.control.v1.ForwardedRequest.control_program:type_name -> understudy.control.v1.ControlProgramRequest
+	117, // 20: understudy.control.v1.ForwardedRequest.show_workflow:type_name -> understudy.control.v1.ShowWorkflowRequest
+	118, // 21: understudy.control.v1.ForwardedRequest.show_definition:type_name -> understudy.control.v1.ShowDefinitionRequest
+	119, // 22: understudy.control.v1.ForwardedRequest.list_releases:type_name -> understudy.control.v1.ListReleasesRequest
+	120, // 23: understudy.control.v1.ForwardedRequest.show_map:type_name -> understudy.control.v1.ShowMapRequest
+	28,  // 24: understudy.control.v1.ForwardedRequest.search_inflight:type_name -> understudy.control.v1.SearchInflightRequest
+	30,  // 25: understudy.control.v1.ForwardedRequest.locate_messages:type_name -> understudy.control.v1.LocateMessagesRequest
 	18,  // 26: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
 	11,  // 27: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
 	14,  // 28: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	58,  // 29: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	66,  // 30: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
-	71,  // 31: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
-	120, // 32: understudy.control.v1.ForwardedRequest.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentRequest
-	121, // 33: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 34: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	77,  // 35: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	59,  // 36: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	122, // 37: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	123, // 38: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	124, // 39: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
-	39,  // 40: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	41,  // 41: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	43,  // 42: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	59,  // 29: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	67,  // 30: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
+	72,  // 31: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
+	121, // 32: understudy.control.v1.ForwardedRequest.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentRequest
+	122, // 33: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	22,  // 34: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	78,  // 35: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	60,  // 36: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	123, // 37: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	124, // 38: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	125, // 39: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	40,  // 40: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	42,  // 41: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	44,  // 42: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
 	10,  // 43: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
 	17,  // 44: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
 	5,   // 45: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 46: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	99,  // 47: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	125, // 48: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	126, // 49: understudy.control.v1.ForwardedResponse.watch:type_name -> understudy.control.v1.WatchResponse
-	115, // 50: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	85,  // 51: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	27,  // 46: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	100, // 47: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	126, // 48: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	127, // 49: understudy.control.v1.ForwardedResponse.watch:type_name -> understudy.control.v1.WatchResponse
+	116, // 50: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	86,  // 51: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
 	8,   // 52: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	37,  // 53: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	76,  // 54: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	47,  // 55: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	56,  // 56: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
-	52,  // 57: understudy.control.v1.ForwardedResponse.workflow_changes:type_name -> understudy.control.v1.WorkflowChangesResponse
-	49,  // 58: understudy.control.v1.ForwardedResponse.counters:type_name -> understudy.control.v1.CountersResponse
-	97,  // 59: understudy.control.v1.ForwardedResponse.control_program:type_name -> understudy.control.v1.ControlProgramResponse
-	127, // 60: understudy.control.v1.ForwardedResponse.show_workflow:type_name -> understudy.control.v1.ShowWorkflowResponse
-	128, // 61: understudy.control.v1.ForwardedResponse.show_definition:type_name -> understudy.control.v1.ShowDefinitionResponse
-	129, // 62: understudy.control.v1.ForwardedResponse.list_releases:type_name -> understudy.control.v1.ListReleasesResponse
-	130, // 63: understudy.control.v1.ForwardedResponse.show_map:type_name -> understudy.control.v1.ShowMapResponse
-	28,  // 64: understudy.control.v1.ForwardedResponse.search_inflight:type_name -> understudy.control.v1.SearchInflightResponse
-	30,  // 65: understudy.control.v1.ForwardedResponse.locate_messages:type_name -> understudy.control.v1.LocateMessagesResponse
-	23,  // 66: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	38,  // 53: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	77,  // 54: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	48,  // 55: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	57,  // 56: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
+	53,  // 57: understudy.control.v1.ForwardedResponse.workflow_changes:type_name -> understudy.control.v1.WorkflowChangesResponse
+	50,  // 58: understudy.control.v1.ForwardedResponse.counters:type_name -> understudy.control.v1.CountersResponse
+	98,  // 59: understudy.control.v1.ForwardedResponse.control_program:type_name -> understudy.control.v1.ControlProgramResponse
+	128, // 60: understudy.control.v1.ForwardedResponse.show_workflow:type_name -> understudy.control.v1.ShowWorkflowResponse
+	129, // 61: understudy.control.v1.ForwardedResponse.show_definition:type_name -> understudy.control.v1.ShowDefinitionResponse
+	130, // 62: understudy.control.v1.ForwardedResponse.list_releases:type_name -> understudy.control.v1.ListReleasesResponse
+	131, // 63: understudy.control.v1.ForwardedResponse.show_map:type_name -> understudy.control.v1.ShowMapResponse
+	29,  // 64: understudy.control.v1.ForwardedResponse.search_inflight:type_name -> understudy.control.v1.SearchInflightResponse
+	31,  // 65: understudy.control.v1.ForwardedResponse.locate_messages:type_name -> understudy.control.v1.LocateMessagesResponse
+	24,  // 66: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
 	12,  // 67: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
 	15,  // 68: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	62,  // 69: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	67,  // 70: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	72,  // 71: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
-	131, // 72: understudy.control.v1.ForwardedResponse.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentResponse
-	132, // 73: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 74: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	78,  // 75: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	60,  // 76: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	133, // 77: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	134, // 78: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	135, // 79: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	136, // 80: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	107, // 81: understudy.control.v1.FailedMessage.retry:type_name -> understudy.control.v1.RetryPreview
-	137, // 82: understudy.control.v1.ListFailedRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
-	2,   // 83: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 84: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	105, // 85: understudy.control.v1.ShowFailedRequest.choices:type_name -> understudy.control.v1.RetryChoice
-	109, // 86: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 87: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 88: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	106, // 89: understudy.control.v1.ShowFailedResponse.plans:type_name -> understudy.control.v1.RetryPlan
-	105, // 90: understudy.control.v1.RetryFailedRequest.choice:type_name -> understudy.control.v1.RetryChoice
-	105, // 91: understudy.control.v1.RetryFailedBatchRequest.choice:type_name -> understudy.control.v1.RetryChoice
-	110, // 92: understudy.control.v1.RetryFailedBatchRequest.previews:type_name -> understudy.control.v1.RetryFailedBatchRequest.PreviewsEntry
-	13,  // 93: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 94: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 95: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 96: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	138, // 97: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 98: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	137, // 99: understudy.control.v1.SearchInflightRequest.key_workflows:type_name -> understudy.history.v1.WorkflowSet
-	137, // 100: understudy.control.v1.SearchInflightRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
-	139, // 101: understudy.control.v1.SearchInflightResponse.messages:type_name -> understudy.history.v1.Stage
-	139, // 102: understudy.control.v1.LocateMessagesResponse.stages:type_name -> understudy.history.v1.Stage
-	24,  // 103: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	36,  // 104: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 105: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	86,  // 106: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	50,  // 107: understudy.control.v1.CountersResponse.counters:type_name -> understudy.control.v1.Counter
-	53,  // 108: understudy.control.v1.WorkflowChangesResponse.changes:type_name -> understudy.control.v1.ListState
-	54,  // 109: understudy.control.v1.ListState.last:type_name -> understudy.control.v1.ListReport
-	57,  // 110: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
-	57,  // 111: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
-	61,  // 112: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	62,  // 113: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	61,  // 114: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	68,  // 115: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	68,  // 116: understudy.control.v1.ExchangeReleaseRequest.base:type_name -> understudy.control.v1.ReleaseRecord
-	68,  // 117: understudy.control.v1.ExchangeReleaseRequest.claim:type_name -> understudy.control.v1.ReleaseRecord
-	68,  // 118: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	62,  // 119: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	72,  // 120: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	140, // 121: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	140, // 122: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	141, // 123: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	142, // 124: understudy.control.v1.StatusRequest.incidents:type_name -> understudy.control.v1.IncidentQuery
-	111, // 125: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
-	99,  // 126: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	91,  // 127: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	90,  // 128: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	87,  // 129: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	57,  // 130: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
-	53,  // 131: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
-	89,  // 132: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	92,  // 133: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	92,  // 134: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	95,  // 135: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	112, // 136: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	143, // 137: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	140, // 138: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	86,  // 139: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	92,  // 140: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	144, // 141: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	145, // 142: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	95,  // 143: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	65,  // 144: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	88,  // 145: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	88,  // 146: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	83,  // 147: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	98,  // 148: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	146, // 149: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 150: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	100, // 151: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
-	82,  // 152: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
-	103, // 153: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	104, // 154: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	105, // 155: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
-	108, // 156: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
-	106, // 157: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
-	81,  // 158: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	75,  // 159: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	77,  // 160: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	73,  // 161: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	79,  // 162: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 163: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 164: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 165: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 166: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 167: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 168: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 169: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 170: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
-	35,  // 171: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	38,  // 172: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	40,  // 173: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	42,  // 174: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	44,  // 175: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	147, // 176: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	148, // 177: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	123, // 178: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	149, // 179: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	150, // 180: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	46,  // 181: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	55,  // 182: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	51,  // 183: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
-	48,  // 184: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
-	116, // 185: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
-	117, // 186: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
-	118, // 187: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
-	119, // 188: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
-	31,  // 189: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
-	33,  // 190: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
-	96,  // 191: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
-	93,  // 192: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	151, // 193: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
-	58,  // 194: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	59,  // 195: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	63,  // 196: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	69,  // 197: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	113, // 198: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	114, // 199: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
-	152, // 200: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	101, // 201: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	99,  // 202: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	76,  // 203: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	78,  // 204: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	74,  // 205: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	80,  // 206: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 207: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 208: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 209: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 210: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 211: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 212: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 213: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	28,  // 214: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
-	37,  // 215: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	39,  // 216: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	41,  // 217: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	43,  // 218: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	45,  // 219: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	153, // 220: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	154, // 221: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	134, // 222: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	155, // 223: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	156, // 224: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	47,  // 225: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	56,  // 226: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	52,  // 227: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
-	49,  // 228: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
-	127, // 229: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
-	128, // 230: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
-	129, // 231: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
-	130, // 232: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
-	32,  // 233: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
-	34,  // 234: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
-	97,  // 235: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
-	94,  // 236: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	157, // 237: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
-	62,  // 238: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	60,  // 239: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	64,  // 240: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	70,  // 241: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	125, // 242: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	126, // 243: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
-	158, // 244: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	102, // 245: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	202, // [202:246] is the sub-list for method output_type
-	158, // [158:202] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	63,  // 69: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	68,  // 70: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	73,  // 71: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
+	132, // 72: understudy.control.v1.ForwardedResponse.exchange_agent:type_name -> understudy.control.v1.ExchangeAgentResponse
+	133, // 73: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	23,  // 74: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	79,  // 75: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	61,  // 76: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	134, // 77: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	135, // 78: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	136, // 79: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	137, // 80: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	108, // 81: understudy.control.v1.FailedMessage.retry:type_name -> understudy.control.v1.RetryPreview
+	138, // 82: understudy.control.v1.ListFailedRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
+	138, // 83: understudy.control.v1.ListFailedRequest.key_workflows:type_name -> understudy.history.v1.WorkflowSet
+	2,   // 84: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 85: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	106, // 86: understudy.control.v1.ShowFailedRequest.choices:type_name -> understudy.control.v1.RetryChoice
+	110, // 87: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 88: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 89: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	107, // 90: understudy.control.v1.ShowFailedResponse.plans:type_name -> understudy.control.v1.RetryPlan
+	106, // 91: understudy.control.v1.RetryFailedRequest.choice:type_name -> understudy.control.v1.RetryChoice
+	106, // 92: understudy.control.v1.RetryFailedBatchRequest.choice:type_name -> understudy.control.v1.RetryChoice
+	111, // 93: understudy.control.v1.RetryFailedBatchRequest.previews:type_name -> understudy.control.v1.RetryFailedBatchRequest.PreviewsEntry
+	13,  // 94: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 95: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 96: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	21,  // 97: understudy.control.v1.SharedWorkflow.distinct:type_name -> understudy.control.v1.DistinctCounts
+	19,  // 98: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	139, // 99: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	25,  // 100: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	138, // 101: understudy.control.v1.SearchInflightRequest.key_workflows:type_name -> understudy.history.v1.WorkflowSet
+	138, // 102: understudy.control.v1.SearchInflightRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
+	140, // 103: understudy.control.v1.SearchInflightResponse.messages:type_name -> understudy.history.v1.Stage
+	140, // 104: understudy.control.v1.LocateMessagesResponse.stages:type_name -> understudy.history.v1.Stage
+	25,  // 105: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	37,  // 106: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 107: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	87,  // 108: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	51,  // 109: understudy.control.v1.CountersResponse.counters:type_name -> understudy.control.v1.Counter
+	54,  // 110: understudy.control.v1.WorkflowChangesResponse.changes:type_name -> understudy.control.v1.ListState
+	55,  // 111: understudy.control.v1.ListState.last:type_name -> understudy.control.v1.ListReport
+	58,  // 112: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
+	58,  // 113: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
+	62,  // 114: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	63,  // 115: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	62,  // 116: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	69,  // 117: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	69,  // 118: understudy.control.v1.ExchangeReleaseRequest.base:type_name -> understudy.control.v1.ReleaseRecord
+	69,  // 119: understudy.control.v1.ExchangeReleaseRequest.claim:type_name -> understudy.control.v1.ReleaseRecord
+	69,  // 120: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	63,  // 121: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	73,  // 122: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
+	141, // 123: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	141, // 124: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	142, // 125: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	143, // 126: understudy.control.v1.StatusRequest.incidents:type_name -> understudy.control.v1.IncidentQuery
+	112, // 127: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
+	100, // 128: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	92,  // 129: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	91,  // 130: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	88,  // 131: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	58,  // 132: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	54,  // 133: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
+	21,  // 134: understudy.control.v1.WorkflowStatus.distinct:type_name -> understudy.control.v1.DistinctCounts
+	90,  // 135: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	93,  // 136: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	93,  // 137: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	96,  // 138: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	113, // 139: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	144, // 140: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	141, // 141: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	87,  // 142: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	93,  // 143: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	145, // 144: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	146, // 145: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	96,  // 146: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	66,  // 147: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	89,  // 148: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	89,  // 149: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	84,  // 150: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	99,  // 151: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	147, // 152: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 153: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	101, // 154: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	83,  // 155: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
+	104, // 156: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	105, // 157: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	106, // 158: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
+	109, // 159: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
+	107, // 160: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
+	82,  // 161: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	76,  // 162: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	78,  // 163: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	74,  // 164: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	80,  // 165: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 166: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 167: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 168: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 169: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 170: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 171: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	26,  // 172: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	28,  // 173: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
+	36,  // 174: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	39,  // 175: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	41,  // 176: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	43,  // 177: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	45,  // 178: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	148, // 179: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	149, // 180: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	124, // 181: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	150, // 182: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	151, // 183: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	47,  // 184: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	56,  // 185: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	52,  // 186: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
+	49,  // 187: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
+	117, // 188: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
+	118, // 189: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
+	119, // 190: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
+	120, // 191: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
+	32,  // 192: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
+	34,  // 193: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
+	97,  // 194: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
+	94,  // 195: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	152, // 196: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
+	59,  // 197: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	60,  // 198: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	64,  // 199: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	70,  // 200: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	114, // 201: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	115, // 202: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
+	153, // 203: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	102, // 204: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	100, // 205: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	77,  // 206: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	79,  // 207: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	75,  // 208: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	81,  // 209: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 210: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 211: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 212: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 213: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 214: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 215: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	27,  // 216: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 217: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
+	38,  // 218: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	40,  // 219: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	42,  // 220: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	44,  // 221: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	46,  // 222: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	154, // 223: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	155, // 224: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	135, // 225: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	156, // 226: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	157, // 227: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	48,  // 228: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	57,  // 229: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	53,  // 230: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
+	50,  // 231: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
+	128, // 232: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
+	129, // 233: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
+	130, // 234: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
+	131, // 235: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
+	33,  // 236: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
+	35,  // 237: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
+	98,  // 238: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
+	95,  // 239: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	158, // 240: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
+	63,  // 241: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	61,  // 242: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	65,  // 243: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	71,  // 244: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	126, // 245: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	127, // 246: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
+	159, // 247: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	103, // 248: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	205, // [205:249] is the sub-list for method output_type
+	161, // [161:205] is the sub-list for method input_type
+	161, // [161:161] is the sub-list for extension type_name
+	161, // [161:161] is the sub-list for extension extendee
+	0,   // [0:161] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -11594,15 +11686,15 @@ func file_understudy_control_v1_control_proto_init() {
 	}
 	file_understudy_control_v1_control_proto_msgTypes[2].OneofWrappers = []any{}
 	file_understudy_control_v1_control_proto_msgTypes[5].OneofWrappers = []any{}
-	file_understudy_control_v1_control_proto_msgTypes[51].OneofWrappers = []any{}
-	file_understudy_control_v1_control_proto_msgTypes[53].OneofWrappers = []any{}
+	file_understudy_control_v1_control_proto_msgTypes[52].OneofWrappers = []any{}
+	file_understudy_control_v1_control_proto_msgTypes[54].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   113,
+			NumMessages:   114,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -455,7 +455,9 @@ type Key struct {
 	// Its name in the setting track.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Its distinct values.
-	Values        []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
+	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
+	// The workflow that has tracked the key before a queue. Empty for a key of the message's own workflow.
+	InheritedFrom string `protobuf:"bytes,70,opt,name=inherited_from,json=inheritedFrom,proto3" json:"inherited_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -502,6 +504,13 @@ func (x *Key) GetValues() []string {
 		return x.Values
 	}
 	return nil
+}
+
+func (x *Key) GetInheritedFrom() string {
+	if x != nil {
+		return x.InheritedFrom
+	}
+	return ""
 }
 
 // Summary describes a message by all its records.
@@ -799,8 +808,10 @@ type Stage struct {
 	Keys []*Key `protobuf:"bytes,14,rep,name=keys,proto3" json:"keys,omitempty"`
 	// A receiver may have the message already.
 	PossibleDuplicate bool `protobuf:"varint,15,opt,name=possible_duplicate,json=possibleDuplicate,proto3" json:"possible_duplicate,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// When it left this stage or got its outcome; 0 if it is still there, or if that is not recorded.
+	EndedUnixNano int64 `protobuf:"varint,70,opt,name=ended_unix_nano,json=endedUnixNano,proto3" json:"ended_unix_nano,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stage) Reset() {
@@ -936,6 +947,13 @@ func (x *Stage) GetPossibleDuplicate() bool {
 		return x.PossibleDuplicate
 	}
 	return false
+}
+
+func (x *Stage) GetEndedUnixNano() int64 {
+	if x != nil {
+		return x.EndedUnixNano
+	}
+	return 0
 }
 
 // Item is what became of the parts of a message that have one value of a business key, such as one order of a file.
@@ -1075,7 +1093,9 @@ type SearchHistoryRequest struct {
 	// How text matches: exact (the default), words or substring.
 	Match string `protobuf:"bytes,13,opt,name=match,proto3" json:"match,omitempty"`
 	// If set, only the messages of these workflows.
-	Workflows     *WorkflowSet `protobuf:"bytes,150,opt,name=workflows,proto3" json:"workflows,omitempty"`
+	Workflows *WorkflowSet `protobuf:"bytes,150,opt,name=workflows,proto3" json:"workflows,omitempty"`
+	// If set, only the business keys of these workflows are inherited through queues.
+	KeyWorkflows  *WorkflowSet `protobuf:"bytes,70,opt,name=key_workflows,json=keyWorkflows,proto3" json:"key_workflows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1204,6 +1224,13 @@ func (x *SearchHistoryRequest) GetMatch() string {
 func (x *SearchHistoryRequest) GetWorkflows() *WorkflowSet {
 	if x != nil {
 		return x.Workflows
+	}
+	return nil
+}
+
+func (x *SearchHistoryRequest) GetKeyWorkflows() *WorkflowSet {
+	if x != nil {
+		return x.KeyWorkflows
 	}
 	return nil
 }
@@ -1818,10 +1845,11 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"0\n" +
 	"\x04Fate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05parts\x18\x02 \x01(\rR\x05parts\"1\n" +
+	"\x05parts\x18\x02 \x01(\rR\x05parts\"X\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\tR\x06values\"\xde\x04\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\x12%\n" +
+	"\x0einherited_from\x18F \x01(\tR\rinheritedFrom\"\xde\x04\n" +
 	"\aSummary\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1a\n" +
@@ -1850,7 +1878,7 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x06stages\x18\x02 \x03(\v2\x1c.understudy.history.v1.StageR\x06stages\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xc0\x03\n" +
+	"incomplete\"\xe8\x03\n" +
 	"\x05Stage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x14\n" +
@@ -1869,7 +1897,8 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"written_by\x18\f \x01(\tR\twrittenBy\x12\x18\n" +
 	"\amembers\x18\r \x01(\rR\amembers\x12.\n" +
 	"\x04keys\x18\x0e \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\x12-\n" +
-	"\x12possible_duplicate\x18\x0f \x01(\bR\x11possibleDuplicate\"\xcd\x01\n" +
+	"\x12possible_duplicate\x18\x0f \x01(\bR\x11possibleDuplicate\x12&\n" +
+	"\x0fended_unix_nano\x18F \x01(\x03R\rendedUnixNano\"\xcd\x01\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
@@ -1879,7 +1908,7 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x06answer\x18\x06 \x01(\tR\x06answer\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x1f\n" +
 	"\vmessage_ids\x18\b \x03(\tR\n" +
-	"messageIds\"\xb1\x03\n" +
+	"messageIds\"\xfa\x03\n" +
 	"\x14SearchHistoryRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
@@ -1895,7 +1924,8 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x06cursor\x18\v \x01(\tR\x06cursor\x12!\n" +
 	"\fwithout_keys\x18\f \x01(\bR\vwithoutKeys\x12\x14\n" +
 	"\x05match\x18\r \x01(\tR\x05match\x12A\n" +
-	"\tworkflows\x18\x96\x01 \x01(\v2\".understudy.history.v1.WorkflowSetR\tworkflows\"\x1f\n" +
+	"\tworkflows\x18\x96\x01 \x01(\v2\".understudy.history.v1.WorkflowSetR\tworkflows\x12G\n" +
+	"\rkey_workflows\x18F \x01(\v2\".understudy.history.v1.WorkflowSetR\fkeyWorkflows\"\x1f\n" +
 	"\vWorkflowSet\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"\xa0\x01\n" +
 	"\x15SearchHistoryResponse\x12:\n" +
@@ -1986,17 +2016,18 @@ var file_understudy_history_v1_history_proto_depIdxs = []int32{
 	7,  // 6: understudy.history.v1.Journey.stages:type_name -> understudy.history.v1.Stage
 	4,  // 7: understudy.history.v1.Stage.keys:type_name -> understudy.history.v1.Key
 	10, // 8: understudy.history.v1.SearchHistoryRequest.workflows:type_name -> understudy.history.v1.WorkflowSet
-	5,  // 9: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
-	19, // 10: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
-	5,  // 11: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
-	0,  // 12: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
-	5,  // 13: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
-	13, // 14: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	10, // 9: understudy.history.v1.SearchHistoryRequest.key_workflows:type_name -> understudy.history.v1.WorkflowSet
+	5,  // 10: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
+	19, // 11: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
+	5,  // 12: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
+	0,  // 13: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
+	5,  // 14: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
+	13, // 15: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_understudy_history_v1_history_proto_init() }
