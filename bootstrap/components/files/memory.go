@@ -51,6 +51,8 @@ type Memory struct {
 	origin   origin                 // guarded by mu
 	dirty    bool                   // guarded by mu
 	encoded  string                 // the stored form, unless dirty is set; only merge and encode use it
+
+	hasNewTimes bool // guarded by mu; see commitTimes
 }
 
 // keptFile is a version of a file that is done.
@@ -78,8 +80,9 @@ type savedMemory struct {
 	Contents []byte             `json:"contents,omitempty"`
 	Markers  map[string]bool    `json:"markers,omitempty"`
 	Origin   origin             `json:"origin,omitzero"`
-	// Times has firstTimeSize bytes for each file.
-	Times []byte `json:"times,omitempty"`
+	// Times has firstTimeSize bytes for each file, except for those in YoungTimes. Releases up to 0.7.0 ignore YoungTimes.
+	Times      []byte `json:"times,omitempty"`
+	YoungTimes []byte `json:"youngTimes,omitempty"`
 }
 
 // origin is a local folder as its first master has seen it.
@@ -155,7 +158,7 @@ func (m *Memory) merge(text string, from replicated.Source) error {
 	if err := json.Unmarshal([]byte(text), &saved); err != nil {
 		return err
 	}
-	if len(saved.Kept)%keptSize != 0 || len(saved.Times)%firstTimeSize != 0 {
+	if len(saved.Kept)%keptSize != 0 || len(saved.Times)%firstTimeSize != 0 || len(saved.YoungTimes)%firstTimeSize != 0 {
 		return errors.New("it is truncated")
 	}
 	for id, p := range saved.Progress {
@@ -175,7 +178,7 @@ func (m *Memory) merge(text string, from replicated.Source) error {
 		m.encoded = text
 	}
 	m.readings, m.markers, m.contents, m.origin = map[uint64]reading{}, map[string]bool{}, saved.Contents, saved.Origin
-	m.retired, m.times = saved.Retired, decodeTimes(saved.Times)
+	m.retired, m.times = saved.Retired, decodeTimes(saved.Times, saved.YoungTimes)
 	maps.Copy(m.readings, saved.Readings)
 	maps.Copy(m.markers, saved.Markers)
 	if saved.Round.After(m.round) {
@@ -203,7 +206,8 @@ func (m *Memory) encode() string {
 		return m.encoded
 	}
 	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round, Rescued: maps.Clone(m.rescued)}
-	saved.Retired, saved.Times = slices.Clone(m.retired), encodeTimes(m.times)
+	saved.Retired = slices.Clone(m.retired)
+	saved.Times, saved.YoungTimes = encodeTimes(m.times)
 	saved.Readings, saved.Contents, saved.Markers, saved.Origin = maps.Clone(m.readings), m.contents, maps.Clone(m.markers), m.origin
 	for id, file := range m.kept {
 		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)

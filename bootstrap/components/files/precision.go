@@ -15,6 +15,10 @@ type firstTime struct {
 	inID int64
 	// here is how this node reports that time, or 0 until it has listed the file. From then on any other time is a change.
 	here int64
+	// young is set while the file can be written again within the same second. A coarser mount would take that for the same version.
+	young bool
+	// mayRepeat is set if the previous master may have delivered this version under another id.
+	mayRepeat bool
 }
 
 // firstTimeSize is the stored size of the hash of a name and its firstTime.inID.
@@ -25,6 +29,11 @@ func (t firstTime) covers(modified int64) bool {
 	if t.here != 0 {
 		return modified == t.here
 	}
+	return modified == t.inID || !t.young && t.resembles(modified)
+}
+
+// resembles reports whether a time differs only in its precision.
+func (t firstTime) resembles(modified int64) bool {
 	coarse, fine := min(t.inID, modified), max(t.inID, modified)
 	for step := int64(1); step <= int64(time.Second); step *= 10 {
 		if fine-fine%step == coarse {
@@ -54,22 +63,46 @@ func (f mountedFolder) ID(name string, file Entry) string {
 	return f.plainFolder.ID(name, file)
 }
 
-// noteTime takes the time of a listed file. It is not recorded while the file can be written again within the same second, because a
-// coarser mount would take that for the same version.
+// noteTime takes the time of a listed file.
 func (m *Memory) noteTime(name string, modified time.Time) {
-	key, here := hash64(name), modified.UnixNano()
+	key, here, young := hash64(name), modified.UnixNano(), time.Since(modified).Abs() <= time.Second
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch first, found := m.times[key]; {
-	case found && first.covers(here):
-		m.times[key] = firstTime{first.inID, here}
-	case time.Since(modified).Abs() > time.Second:
-		m.times[key] = firstTime{here, here}
+	first, found := m.times[key]
+	if !found || !first.covers(here) {
+		mayRepeat := found && first.here == 0 && first.resembles(here)
+		m.times[key], m.hasNewTimes = firstTime{inID: here, here: here, young: young, mayRepeat: mayRepeat}, true
 		m.changedLocked()
-	case found:
-		delete(m.times, key)
+		return
+	}
+	if first.young && !young {
+		first.young = false
 		m.changedLocked()
 	}
+	first.here = here
+	m.times[key] = first
+}
+
+// commitTimes is called before a file is delivered, so that the next master has the time in its id. One save covers a whole listing.
+func (m *Memory) commitTimes(ctx context.Context) {
+	m.mu.Lock()
+	isDue := m.hasNewTimes
+	m.hasNewTimes = false
+	m.mu.Unlock()
+	if !isDue {
+		return
+	}
+	if err := m.stored.Save(ctx); err != nil {
+		m.reportUnsaved(err)
+	}
+}
+
+// hasAmbiguousTime reports whether a file may be a version that the previous master has delivered, or a newer one of the same second.
+func (m *Memory) hasAmbiguousTime(name string) bool {
+	key := hash64(name)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.times[key].mayRepeat
 }
 
 func (m *Memory) timeInID(name string, modified time.Time) time.Time {
@@ -98,18 +131,25 @@ func (m *Memory) pruneTimesLocked(listed map[uint64]uint64) {
 	}
 }
 
-func encodeTimes(times map[uint64]firstTime) []byte {
-	stored := make([]byte, 0, len(times)*firstTimeSize)
+// encodeTimes returns savedMemory.Times and savedMemory.YoungTimes.
+func encodeTimes(times map[uint64]firstTime) (settled, young []byte) {
+	settled = make([]byte, 0, len(times)*firstTimeSize)
 	for name, first := range times {
-		stored = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(stored, name), uint64(first.inID))
+		stored := &settled
+		if first.young {
+			stored = &young
+		}
+		*stored = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(*stored, name), uint64(first.inID))
 	}
-	return stored
+	return settled, young
 }
 
-func decodeTimes(stored []byte) map[uint64]firstTime {
-	times := make(map[uint64]firstTime, len(stored)/firstTimeSize)
-	for entry := range slices.Chunk(stored, firstTimeSize) {
-		times[binary.BigEndian.Uint64(entry)] = firstTime{inID: int64(binary.BigEndian.Uint64(entry[8:]))}
+func decodeTimes(settled, young []byte) map[uint64]firstTime {
+	times := make(map[uint64]firstTime, len(settled)/firstTimeSize)
+	for isYoung, stored := range map[bool][]byte{false: settled, true: young} {
+		for entry := range slices.Chunk(stored, firstTimeSize) {
+			times[binary.BigEndian.Uint64(entry)] = firstTime{inID: int64(binary.BigEndian.Uint64(entry[8:])), young: isYoung}
+		}
 	}
 	return times
 }

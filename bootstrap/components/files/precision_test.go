@@ -39,6 +39,7 @@ type share struct {
 	mirror bridgetest.StateHost
 	master *files.Consumer
 	second time.Time
+	quiet  time.Duration
 }
 
 const fraction = 123456789 * time.Nanosecond
@@ -47,7 +48,7 @@ func onShare(t *testing.T, name string, test func(*testing.T, *share)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			s := &share{server: newServer("sftp"), t: t, second: time.Now().Add(-time.Hour)}
+			s := &share{server: newServer("sftp"), t: t, second: time.Now().Add(-time.Hour), quiet: 3 * time.Second}
 			s.features.TimeStep = 20 * time.Millisecond
 			test(t, s)
 		})
@@ -66,7 +67,8 @@ func (s *share) takeOver(precision time.Duration, options string) *files.Consume
 	if s.master != nil {
 		must(s.t, s.master.Close(ctx))
 	}
-	s.master = open[*files.Consumer](ctx, s.t, mount{&client{server: s.server}, precision}, component.KindConsumer, "", "after: keep, poll: 5s, quiet: 3s, "+options)
+	options = fmt.Sprintf("after: keep, poll: 5s, quiet: %s, %s", s.quiet, options)
+	s.master = open[*files.Consumer](ctx, s.t, mount{&client{server: s.server}, precision}, component.KindConsumer, "", options)
 	return s.master
 }
 
@@ -108,6 +110,36 @@ func TestKeptFileIsRewrittenWithinItsSecond(t *testing.T) {
 		consume(t, s.takeOver(time.Nanosecond, ""), "1")
 		s.write("a", "2", 2*fraction)
 		consume(t, s.takeOver(time.Microsecond, ""), "2")
+	})
+}
+
+// crash makes the mirror forget what the master saves after this call.
+func (s *share) crash() {
+	s.t.Helper()
+	state, err := s.mirror.LoadState(s.t.Context())
+	must(s.t, err)
+	must(s.t, s.master.Close(s.t.Context()))
+	must(s.t, s.mirror.SaveState(s.t.Context(), state))
+}
+
+func TestKeptFileIsFoundJustBeforeACrash(t *testing.T) {
+	onShare(t, "an old file keeps its id", func(t *testing.T, s *share) {
+		s.write("a", "1", fraction)
+		begun := expect(t, s.takeOver(time.Nanosecond, ""), "1")
+		s.crash()
+		if again := expect(t, s.takeOver(time.Second, ""), "1"); again.ID != begun.ID {
+			t.Errorf("the id is %s, and was %s", again.ID, begun.ID)
+		}
+	})
+	onShare(t, "a file that may have been rewritten is marked", func(t *testing.T, s *share) {
+		s.second = time.Now()
+		s.write("a", "1", fraction)
+		s.quiet = 0
+		expect(t, s.takeOver(time.Nanosecond, ""), "1")
+		s.crash()
+		if again := expect(t, s.takeOver(time.Second, ""), "1"); !again.Redelivered {
+			t.Error("the repeat has no mark")
+		}
 	})
 }
 

@@ -167,6 +167,10 @@ func (t taker) deliver(ctx context.Context, c *candidate, file Entry) (_ *compon
 	}
 	c.deliveredAs = cmp.Or(c.deliveredAs, taken.ID)
 	repeats := content.recovered || c.deliveredAs != taken.ID || t.memory.isReplaced(c.name)
+	if t.config.Keep {
+		t.memory.commitTimes(ctx)
+		repeats = repeats || t.memory.hasAmbiguousTime(c.name)
+	}
 	if t.config.Keep && t.config.Records == nil {
 		content.sum = content.fingerprint(file)
 		repeats = repeats || t.memory.mayBeRenamed(content.sum)
