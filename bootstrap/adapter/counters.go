@@ -43,7 +43,9 @@ func (r *run) inheritCounters(ctx context.Context, entries []ports.Entry) error 
 		for i := range entries {
 			b.Inherit(entries[i].MessageID, entries[i].Payload)
 		}
-		doubt = b.Begin(counters.Start{Doubt: r.memory.Recall(doubtPath), Incomplete: r.Incomplete, Setback: r.setback(), Unproven: r.Unproven})
+		doubt = b.Begin(counters.Start{
+			Doubt: r.memory.Recall(doubtPath), Incomplete: r.Incomplete, Setback: r.setback(), Unproven: r.Unproven, SkippedTerm: r.SkippedTerm,
+		})
 	})
 	return r.recordDoubt(ctx, doubt)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"path/filepath"
@@ -96,7 +97,7 @@ func stalledMirrors(s *controlv1.StatusResponse) (warnings []string) {
 	return warnings
 }
 
-// historyFile, in the data folder, has the newest term of the mirror. From release 0.8.0 on, a second line has the oldest.
+// historyFile, in the data folder, has the newest term of the mirror. From release 0.8.0 on, two more lines have the oldest and a lost one.
 const (
 	historyFile   = "mirror-term"
 	historyFormat = "%d %q\n"
@@ -108,13 +109,17 @@ func (r *runner) history() host.History {
 	file := durable.NewSlotFile(path)
 	h := readHistory(path)
 	first := h.First
-	h.Save = func(term contract.Term) {
+	h.Save = func(term, lost contract.Term) {
 		first = cmp.Or(first, term)
 		write := file.WritePlain
 		if component.Format(r.Host().Role().Forms) >= component.FormatState {
 			write = file.Write
 		}
-		if err := write(fmt.Appendf(nil, historyFormat+historyFormat, term.Number, term.Node, first.Number, first.Node)); err != nil {
+		var text []byte
+		for _, t := range []contract.Term{term, first, lost} {
+			text = fmt.Appendf(text, historyFormat, t.Number, t.Node)
+		}
+		if err := write(text); err != nil {
 			r.log.Warn("the term of the mirror could not be saved; after a restart this node may not notice that messages are missing", "error", err)
 		}
 	}
@@ -126,13 +131,15 @@ func readHistory(path string) (h host.History) {
 	if err != nil {
 		return h
 	}
-	if _, err := fmt.Sscanf(string(text), historyFormat+historyFormat, &h.Last.Number, &h.Last.Node, &h.First.Number, &h.First.Node); err == nil {
-		return h
+	lines := bytes.NewReader(text)
+	for _, known := range []*contract.Term{&h.Last, &h.First, &h.Lost} {
+		var t contract.Term
+		if _, err := fmt.Fscanf(lines, historyFormat, &t.Number, &t.Node); err != nil {
+			break
+		}
+		*known = t
 	}
-	if _, err := fmt.Sscanf(string(text), historyFormat, &h.Last.Number, &h.Last.Node); err != nil {
-		return host.History{}
-	}
-	h.First = h.Last
+	h.First = cmp.Or(h.First, h.Last)
 	return h
 }
 

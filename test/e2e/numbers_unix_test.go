@@ -94,6 +94,42 @@ func TestCounterWaitsAfterAMasterThatRecordedNothing(t *testing.T) {
 	stop(t, n.Cluster)
 }
 
+// TestCounterWaitsAfterAnOldCopyOfTheMirror has the same stand-in for a crash, and a quorum.
+func TestCounterWaitsAfterAnOldCopyOfTheMirror(t *testing.T) {
+	t.Parallel()
+	n := newNumberedLines(t, cluster.Options{}.Recommended())
+	mirrorOf := func(node *cluster.Node) string { return filepath.Join(node.Dir, "data", "mirror") }
+	up(t, n.Cluster)
+	n.feed("a")
+	n.await("a1")
+	stop(t, n.Cluster)
+	for _, node := range n.Nodes {
+		check(t, os.CopyFS(filepath.Join(node.Dir, "copy"), os.DirFS(mirrorOf(node))))
+	}
+	up(t, n.Cluster)
+	n.feed("b")
+	n.await("b2")
+	stop(t, n.Cluster)
+
+	for _, node := range n.Nodes {
+		check(t, os.RemoveAll(mirrorOf(node)))
+		check(t, os.Rename(filepath.Join(node.Dir, "copy"), mirrorOf(node)))
+		check(t, node.Start("-Dcluster.name="+n.Name, "-Dworkload.command=sleep 600", "-Dcachesync.enabled=true"))
+	}
+	awaitOutput(t, settled(t, n.Cluster), "takeovers -o json", "its mirror ends in term")
+	stop(t, n.Cluster)
+	master := up(t, n.Cluster)
+	n.feed("c")
+	awaitOutput(t, master, "health", "raise the counter invoices")
+	awaitOutput(t, master, "counter raise invoices --next 3", "ready")
+	n.await("c3")
+	master.Kill()
+	check(t, master.Start())
+	n.feed("d")
+	n.await("d4")
+	stop(t, n.Cluster)
+}
+
 // handlerAdapter numbers the lines that fail. Its on-error records each attempt, and waits while the file hold exists.
 const handlerAdapter = `adapter:
   id: e2e

@@ -82,6 +82,15 @@ func TestEachSetbackSuspendsOnce(t *testing.T) {
 	}
 }
 
+func TestASkippedTermSuspendsOnce(t *testing.T) {
+	doubt := counters.New("7:a").Begin(counters.Start{SkippedTerm: 5})
+	for skipped, suspends := range map[uint64]bool{0: false, 5: false, 7: true, 8: true} {
+		if got := counters.New("9:b").Begin(counters.Start{Doubt: doubt, SkippedTerm: skipped}); (got != "") != suspends {
+			t.Errorf("term %d after the doubt %q: %q", skipped, doubt, got)
+		}
+	}
+}
+
 func TestDamageSuspends(t *testing.T) {
 	b := counters.New("2:a")
 	b.Inherit(counters.MarkPrefix+"c/1:a/1", []byte("{"))

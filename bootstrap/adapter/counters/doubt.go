@@ -3,6 +3,7 @@ package counters
 import (
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -16,6 +17,13 @@ type doubt struct {
 	Checked string `json:"checked,omitempty"`
 }
 
+// termNumber returns that of the term in which the doubt arose, or 0.
+func (d *doubt) termNumber() uint64 {
+	text, _, _ := strings.Cut(d.ID, ":")
+	number, _ := strconv.ParseUint(text, 10, 64) // a node without an election has no number
+	return number
+}
+
 // Start is what a master has found when its term began.
 type Start struct {
 	// Doubt is the latest text that Begin or Suspend has returned, or "".
@@ -26,6 +34,8 @@ type Start struct {
 	Setback string
 	// Unproven is the previous term if its master may have begun with an incomplete mirror. It is "" if the election rules that out.
 	Unproven string
+	// SkippedTerm is 0, or the number of a term whose commits the mirror lacks. A doubt of a later term covers that.
+	SkippedTerm uint64
 }
 
 // Begin decides whether the counters have to wait. Unless its result is "", that has to be committed before a counter is used.
@@ -41,7 +51,7 @@ func (b *Book) Begin(s Start) (text string) {
 	if mayBeStale && b.doubt.Checked != s.Unproven && !b.hasMarkOf(s.Unproven) {
 		text = b.Suspend("a master has stopped before it recorded whether its mirror was complete")
 	}
-	if s.Incomplete {
+	if s.Incomplete || s.SkippedTerm != 0 && b.doubt.termNumber() <= s.SkippedTerm {
 		text = b.Suspend("a master has begun with an incomplete mirror")
 	}
 	if mayBeStale {

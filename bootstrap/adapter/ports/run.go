@@ -43,6 +43,8 @@ type Run struct {
 	Incomplete bool
 	// Unproven is the previous term if its master may have begun with an incomplete mirror, which only that master could detect.
 	Unproven string
+	// SkippedTerm is 0, or the number of a term that this node has seen and the mirror lacks. Earlier masters may have been given it too.
+	SkippedTerm uint64
 	// RepeatsUntil is zero unless the cluster was restored from a backup. The lost cluster may have delivered any message that is received
 	// before it.
 	RepeatsUntil time.Time

@@ -1,7 +1,9 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
@@ -13,8 +15,10 @@ import (
 type History struct {
 	// Last is the term that was saved before this start, and First the oldest that was ever saved. Both are zero if there is none.
 	First, Last contract.Term
-	// Save stores a newer term. It may wait for a disk, and is called by one goroutine at a time. nil keeps nothing.
-	Save func(contract.Term)
+	// Lost is zero unless the mirror was once found to end before Last, as an old copy does. It is the Last of that time.
+	Lost contract.Term
+	// Save stores a newer Last, with Lost. It may wait for a disk, and is called by one goroutine at a time. nil keeps nothing.
+	Save func(last, lost contract.Term)
 }
 
 // gaps detects that this node leads without the messages of its predecessor.
@@ -23,6 +27,7 @@ type gaps struct {
 
 	mu      sync.Mutex    // guards the rest
 	newest  contract.Term // as History.Last, since this start
+	lost    contract.Term // as History.Lost, since this start
 	term    contract.Term // of the last promotion
 	warning string        // for that term
 }
@@ -35,12 +40,15 @@ func (l *MirrorLink) recordTerm(term contract.Term, saves *sync.WaitGroup) {
 	if !g.newest.Less(term) {
 		return
 	}
+	if g.newest.IsZero() && term.Less(l.opt.History.Last) {
+		g.lost = l.opt.History.Last
+	}
 	g.newest = term
 	if save := l.opt.History.Save; save != nil && l.opt.History.Last.Less(term) {
 		saves.Go(func() {
 			g.saving.Lock()
 			defer g.saving.Unlock()
-			save(l.newestTerm())
+			save(l.newestTerm(), l.lostTerm())
 		})
 	}
 }
@@ -49,6 +57,12 @@ func (l *MirrorLink) newestTerm() contract.Term {
 	l.gaps.mu.Lock()
 	defer l.gaps.mu.Unlock()
 	return laterOf(l.gaps.newest, l.opt.History.Last)
+}
+
+func (l *MirrorLink) lostTerm() contract.Term {
+	l.gaps.mu.Lock()
+	defer l.gaps.mu.Unlock()
+	return cmp.Or(l.gaps.lost, l.opt.History.Lost)
 }
 
 func laterOf(a, b contract.Term) contract.Term {
@@ -64,15 +78,15 @@ type succession struct {
 	// missed is the term of the previous master, according to the election. held is the newest term that this node's mirror has had. Either
 	// may be zero.
 	missed, held contract.Term
-	// first is History.First.
-	first  contract.Term
-	inSync bool
+	// first and lost are those of History.
+	first, lost contract.Term
+	inSync      bool
 	// unclean is set if the election may promote a node whose mirror is not in sync.
 	unclean bool
 }
 
 func (l *MirrorLink) succession() succession {
-	s := succession{node: l.opt.NodeID, held: l.newestTerm(), first: l.opt.History.First, unclean: l.opt.Election.Unclean}
+	s := succession{node: l.opt.NodeID, held: l.newestTerm(), first: l.opt.History.First, lost: l.lostTerm(), unclean: l.opt.Election.Unclean}
 	if role, _ := l.election.role(); role.Takeover != nil {
 		s.missed = role.Takeover.After
 	}
@@ -113,6 +127,15 @@ func (s succession) lacksTerms(sealed contract.Term) bool {
 func (s succession) isStillEmpty(lead contract.Lead) bool {
 	isUnchanged := len(lead.Ended) > 0 && lead.Sealed.Index == uint64(len(lead.Ended))
 	return isUnchanged && !s.first.IsZero() && s.first.Less(lead.Ended[0])
+}
+
+// skippedTerm returns the number of a term that this node's mirror has lost, and that no other node has given back to it, or 0. The mirror
+// has then been continued from an old copy, perhaps by a master that ended before it could record that.
+func (s succession) skippedTerm(lead contract.Lead) uint64 {
+	if len(lead.Ended) == 0 || !lead.Ended[0].Less(s.lost) || slices.Contains(lead.Ended, s.lost) {
+		return 0
+	}
+	return s.lost.Number
 }
 
 // reportGap logs a gap, and keeps it for the status and for the report of the promotion.

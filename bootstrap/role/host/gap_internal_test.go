@@ -54,3 +54,21 @@ func TestEmptyMirrorOutlastsTheMasterThatFoundIt(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedTerm(t *testing.T) {
+	term := func(number uint64) contract.Term { return contract.Term{Number: number, Node: "a"} }
+	lead := contract.Lead{Ended: []contract.Term{term(3), term(4), term(6)}}
+	for name, test := range map[string]struct {
+		lost contract.Term
+		want uint64
+	}{
+		"nothing was lost":                {},
+		"an old copy was continued":       {term(5), 5},
+		"another node has given it back":  {term(4), 0},
+		"it is before the oldest of them": {term(2), 0},
+	} {
+		if got := (succession{lost: test.lost}).skippedTerm(lead); got != test.want {
+			t.Errorf("%s: got %d", name, got)
+		}
+	}
+}

@@ -125,6 +125,7 @@ func (m *masterTerm) seal(ctx context.Context, run *ports.Run) (takenFrom string
 	m.mirror.reportGap(term, gap)
 	m.lacksTerms = gap != "" && before.lacksTerms(lead.Sealed.Term)
 	run.Incomplete = gap != "" || before.isStillEmpty(lead)
+	run.SkippedTerm = before.skippedTerm(lead)
 	if before.unclean && !lead.Sealed.Term.IsZero() {
 		run.Unproven = lead.Sealed.Term.String()
 	}
