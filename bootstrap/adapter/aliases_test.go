@@ -178,6 +178,23 @@ func TestAnOnErrorProducerFreesTheAlias(t *testing.T) {
 	})
 }
 
+func TestAnAliasStaysInUseWhileItsMessageIsReturnedInDoubt(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		const produce = "produce files/w/producer 1x as a"
+		w.plan(produce, errors.New("no answer"))
+		w.source().redelivers = true
+		a := newAliasMirror().lead(t, w, "files", "retries: 0", "on-error: source")
+		w.sendAliased("a:1x")
+		w.sendAliased("copy:1x")
+		w.expectFates(t, "1x", "")
+		w.sendAliased("a:1x")
+		if w.expectFates(t, "1x 1x", ""); !w.has(produce + " possible-duplicate=true") {
+			t.Error(w.calls())
+		}
+		stop(t, a)
+	})
+}
+
 func TestAliasesDoNotStartBesideAnOlderNode(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.factory.traits = map[string]ports.Traits{"orders/files/w/consumer": {Aliases: true}}
