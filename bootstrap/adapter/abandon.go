@@ -19,7 +19,7 @@ const abandonTimeout = 5 * time.Second
 // abandon is called before the mirror records that a message or a member was dropped, or taken by an on-error. So a crash in between
 // only causes a marked repeat. encoded is its payload, or nil if the caller lacks that.
 func (r *run) abandon(ctx context.Context, workflow, id string, encoded []byte) {
-	if r.lists == nil || !cluster.IsMember(id) && !strings.HasPrefix(id, cluster.QueueWorkflowPrefix) {
+	if r.Lists == nil || !cluster.IsMember(id) && !strings.HasPrefix(id, cluster.QueueWorkflowPrefix) {
 		return
 	}
 	identities := listEngine{r}.Identities()
@@ -33,7 +33,7 @@ func (r *run) abandon(ctx context.Context, workflow, id string, encoded []byte) 
 		if _, exists := identities[origin.Workflow]; !exists {
 			continue
 		}
-		if err := r.lists.Abandon(ctx, origin); err != nil {
+		if err := r.Lists.Abandon(ctx, origin); err != nil {
 			r.Log.Warn("the key of an undelivered change is not yet saved as unsure", "workflow", origin.Workflow, "message-id", id, "error", err)
 		}
 		return

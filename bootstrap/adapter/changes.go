@@ -38,18 +38,18 @@ type Changes struct {
 // Changes also works for a workflow that is stopped, or has left keys behind.
 func (a *Adapter) Changes(id string) (*Changes, error) {
 	r := a.current.Load()
-	if r == nil || r.lists == nil {
+	if r == nil || r.Lists == nil {
 		return nil, ErrNotRunning
 	}
 	identities := listEngine{r}.Identities()
-	if _, isUsed := identities[id]; !isUsed && !slices.Contains(r.lists.Workflows(), id) {
+	if _, isUsed := identities[id]; !isUsed && !slices.Contains(r.Lists.Workflows(), id) {
 		return nil, fmt.Errorf("%w with the setting changes: %q; these have it: %v", ErrNoSuchWorkflow, id, slices.Sorted(maps.Keys(identities)))
 	}
 	return r.changesOf(id, identities), nil
 }
 
 func (r *run) changesOf(id string, identities map[string]baseline.Identity) *Changes {
-	c := &Changes{Status: r.lists.Of(id).Status(), Obstacle: r.lists.Obstacle(id, identities)}
+	c := &Changes{Status: r.Lists.Of(id).Status(), Obstacle: r.Lists.Obstacle(id, identities)}
 	if c.Obstacle != "" {
 		c.Obstacle += fmt.Sprintf("; run bootstrap workflow changes %s with --keep to continue with those keys, or with --forget to send every item as added", id)
 	}
@@ -69,7 +69,7 @@ func (a *Adapter) OrderChanges(ctx context.Context, id string, order lists.Order
 	if err := r.checkFormat(id, spec.SettingChanges); err != nil {
 		return nil, err
 	}
-	if err := r.lists.Apply(ctx, id, order); err != nil {
+	if err := r.Lists.Apply(ctx, id, order); err != nil {
 		return nil, err
 	}
 	return r.changesOf(id, listEngine{r}.Identities()), nil
@@ -119,11 +119,11 @@ func (a *Adapter) ListsWithKey(value string) (ids []string) {
 		return nil
 	}
 	r := a.current.Load()
-	if r == nil || r.lists == nil {
+	if r == nil || r.Lists == nil {
 		return nil
 	}
-	for _, id := range r.lists.Workflows() {
-		r.lists.Of(id).Use(func(j *baseline.Journal) {
+	for _, id := range r.Lists.Workflows() {
+		r.Lists.Of(id).Use(func(j *baseline.Journal) {
 			if j.Mentions(value) {
 				ids = append(ids, id)
 			}
@@ -146,7 +146,7 @@ func (a *Adapter) changeOrigin(w *spec.WorkflowConfig, encoded []byte) string {
 
 // changesForecast describes what another adapter file would do with the saved keys.
 func (r *run) changesForecast(cfg *spec.Config, factory ports.Factory, heirs []spec.Succession) (lines []string) {
-	if r.lists == nil {
+	if r.Lists == nil {
 		return nil
 	}
 	before, after, settings := listEngine{r}.Identities(), map[string]baseline.Identity{}, map[string]*ports.Changes{}
@@ -158,10 +158,10 @@ func (r *run) changesForecast(cfg *spec.Config, factory ports.Factory, heirs []s
 	for _, id := range slices.Sorted(maps.Keys(after)) {
 		_, continues := before[id]
 		leavesKeys := slices.ContainsFunc(heirs, func(s spec.Succession) bool {
-			return s.After.ID == id && s.Before.Consumer.Changes != nil && r.lists.Of(s.Before.ID).Status().Keys > 0
+			return s.After.ID == id && s.Before.Consumer.Changes != nil && r.Lists.Of(s.Before.ID).Status().Keys > 0
 		})
 		switch c, prefix := r.changesOf(id, after), "workflow "+id+": "; {
-		case c.Obstacle != "" && r.lists.Obstacle(id, before) == "":
+		case c.Obstacle != "" && r.Lists.Obstacle(id, before) == "":
 			lines = append(lines, StrandedPrefix+prefix+"it would read nothing until you decide after the change, because "+c.Obstacle)
 		case c.Obstacle != "":
 			lines = append(lines, prefix+"it would read nothing, because "+c.Obstacle)
@@ -176,7 +176,7 @@ func (r *run) changesForecast(cfg *spec.Config, factory ports.Factory, heirs []s
 			lines = append(lines, prefix+"with another compare, the next list may send every item as changed")
 		}
 	}
-	for _, id := range r.lists.Workflows() {
+	for _, id := range r.Lists.Workflows() {
 		if _, had := before[id]; had && settings[id] == nil && cfg.Unbuilt.Workflows[id] == nil {
 			lines = append(lines, fmt.Sprintf("workflow %s: its keys stay in the mirror; bootstrap workflow changes %[1]s --forget erases them", id))
 		}
@@ -187,7 +187,7 @@ func (r *run) changesForecast(cfg *spec.Config, factory ports.Factory, heirs []s
 // resendForecast names --resend if a workflow would send other content, or to another receiver, than it has for the saved keys of a list.
 func (r *run) resendForecast(w *workflow) (lines []string) {
 	u := r.adapter.unit(w.Config.ID)
-	if r.lists == nil || u == nil || u.isPlaceholder() {
+	if r.Lists == nil || u == nil || u.isPlaceholder() {
 		return nil
 	}
 	before, after := &u.workflow.Policy, &w.Policy
@@ -201,7 +201,7 @@ func (r *run) resendForecast(w *workflow) (lines []string) {
 		origins = []string{u.cfg.ID}
 	}
 	for _, list := range origins {
-		if listed := r.lists.Of(list).Status().Listed; listed > 0 {
+		if listed := r.Lists.Of(list).Status().Listed; listed > 0 {
 			lines = append(lines, fmt.Sprintf("workflow %s: its new services or producer apply only to items that change; to send all %d again, "+
 				"run bootstrap workflow changes %s --resend after the deployment", u.cfg.ID, listed, list))
 		}

@@ -31,13 +31,13 @@ func (r *run) inheritLists(ctx context.Context, entries []ports.Entry) error {
 	doubted := map[string]bool{}
 	for i := range entries {
 		doubt, isPiece := lists.DoubtMark(entries[i].MessageID)
-		if !isPiece || r.lists == nil {
+		if !isPiece || r.Lists == nil {
 			continue
 		}
-		r.lists.Inherit(entries[i].MessageID, entries[i].Payload)
+		r.Lists.Inherit(entries[i].MessageID, entries[i].Payload)
 		if r.Incomplete && !doubted[doubt] {
 			doubted[doubt] = true
-			r.lists.Inherit(doubt, nil)
+			r.Lists.Inherit(doubt, nil)
 			if _, err := r.writer().Write(ctx, ports.NewMark(doubt, "")); err != nil {
 				return err
 			}
@@ -50,8 +50,8 @@ func (r *run) inheritLists(ctx context.Context, entries []ports.Entry) error {
 // newer values. Their keys are unsure, or have been sent again since.
 func (r *run) adoptLists(ctx context.Context, entries []ports.Entry) (rest []ports.Entry, _ error) {
 	for _, e := range entries {
-		if r.lists != nil {
-			r.lists.Inherit(e.MessageID, e.Payload)
+		if r.Lists != nil {
+			r.Lists.Inherit(e.MessageID, e.Payload)
 		}
 		discarded, err := r.discardChange(ctx, &e)
 		if err != nil {

@@ -2,43 +2,27 @@ package adapter
 
 import (
 	"context"
-	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/lists"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/lists/baseline"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
 
 // This file ends the failed changes of a list that newer values replace.
 
-// Failure implements lists.Engine.
-func (e listEngine) Failure(ctx context.Context, id string) lists.Failure {
-	claim, failure := e.claimFailed(ctx, id)
-	if claim != nil {
-		claim.Release()
-	}
-	return failure
-}
-
-// Replace implements lists.Engine. The failed change goes last, because it keeps the others from being sent.
-func (e listEngine) Replace(ctx context.Context, r baseline.Replacement) lists.Failure {
-	claim, failure := e.claimFailed(ctx, r.Failed)
+// Replace implements lists.Engine.
+func (e listEngine) Replace(ctx context.Context, r lists.Replacement) lists.Failure {
+	claim, failure := e.claimFailed(ctx, r.ID)
 	if claim == nil {
 		return failure
 	}
 	defer claim.Release()
-	if failure != lists.Replaceable {
-		return failure
+	if failure == lists.Replaceable {
+		r.Prepare()
+		order := DropOrder{ReplacedBy: r.By, Why: "the newer change " + r.By + " replaces it"}
+		_, _ = e.run.dropUnclaimed(claim, r.ID, order) //nolint:contextcheck // it fails only if the term ends, and the next master tries again
 	}
-	order := DropOrder{ReplacedBy: r.By, Why: "the newer change " + r.By + " replaces it"}
-	for _, id := range r.Waiting {
-		if _, err := e.run.adapter.Drop(ctx, id, order); err != nil && !errors.Is(err, ErrNoSuchInFlight) {
-			return failure
-		}
-	}
-	_, _ = e.run.dropUnclaimed(claim, r.Failed, order) //nolint:contextcheck // it fails only if the term ends, and the next master tries again
 	return failure
 }
 

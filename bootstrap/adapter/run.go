@@ -24,8 +24,7 @@ type run struct {
 	keeper  *keeper
 	memory  *ports.Memory
 	queues  *queues.Set
-	// lists is nil without a mirror.
-	lists     *lists.Set
+
 	stopMarks stopMarks
 	catchUp   catchUp
 	// inOrder is described in opening.go. unopened has the ids of the workflows of Start that have not opened yet.
@@ -61,7 +60,7 @@ func newRun(a *Adapter, with ports.Run) *run {
 	r.Term = worker.NewTerm(with, options)
 	r.keeper, r.queues = newKeeper(r), r.newQueues()
 	if !with.Unmirrored {
-		r.lists = lists.New(listEngine{r})
+		r.Lists = lists.New(listEngine{r})
 		r.memory = ports.NewMemory(with.InFlight, r.Understood, func(ctx context.Context, id, text string) error {
 			refused, err := r.writer().Mark(ctx, id, text)
 			return cmp.Or(err, refused)
@@ -79,7 +78,7 @@ func (r *run) writer() worker.Writer { return r.Writer(r.Log) }
 func (r *run) consumerContext(ctx context.Context) context.Context {
 	return ports.WithCall(ctx, func(c *ports.Call) {
 		c.Format, c.History, c.Memory = r.Understood, history{r}, r.memory
-		c.Queues, c.Lists, c.Annotate = r.Queues, r.lists, r.Annotate
+		c.Queues, c.Lists, c.Annotate = r.Queues, r.Lists, r.Annotate
 		c.Takeover = component.Takeover{Since: r.VacantSince, Mirrored: !r.Unmirrored}
 	})
 }

@@ -167,3 +167,33 @@ func TestChangesThroughAQueue(t *testing.T) {
 	}
 	shop.expect(t, "changed:b0*")
 }
+
+func TestChangeThatWaitsBehindAnAdditionThatNeverArrives(t *testing.T) {
+	t.Parallel()
+	for onError, want := range map[string]string{"store": "added:a1 changed:a2", "{drop: {}}": "added:a1* changed:a2"} {
+		t.Run(onError, func(t *testing.T) {
+			t.Parallel()
+			shop, dir, answers := &priceShop{got: make(chan string, 100)}, shortDir(t), make(chan struct{})
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				select {
+				case <-answers:
+					shop.ServeHTTP(w, r)
+				case <-t.Context().Done():
+				}
+			}))
+			t.Cleanup(server.Close)
+			adapter := fmt.Sprintf(changesAdapter, "prices", filepath.Join(dir, "in"), server.URL+"/") + "          on-error: " + onError + "\n"
+			adapter = strings.Replace(adapter, `/"}}`, `/", timeout: 5m}}`, 1)
+			c := newCluster(t, cluster.Options{Dir: dir, Nodes: 1, Adapter: adapter, Properties: map[string]string{"cachesync.store": "disk"}})
+			master := up(t, c)
+			for i, price := range []string{"0", "1", "2"} {
+				check(t, c.Feed(fmt.Sprintf("list-%d.csv", i), []byte("sku,price\na,"+price+"\n")))
+				awaitOutput(t, master, "status", fmt.Sprintf("last list list-%d.csv", i))
+			}
+			close(answers)
+			shop.expect(t, want)
+			awaitOutput(t, master, "status", "0 pending, 0 unsure")
+			stop(t, c)
+		})
+	}
+}

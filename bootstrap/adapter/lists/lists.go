@@ -55,10 +55,8 @@ type Engine interface {
 	InFlight(id string) bool
 	// Outcome returns how a message that is not in flight has ended.
 	Outcome(ctx context.Context, id string) (baseline.Outcome, error)
-	// Failure reports whether a change has failed, and can be replaced.
-	Failure(ctx context.Context, id string) Failure
-	// Replace returns the Failure of the failed change. If that is still Replaceable, it drops the changes that are replaced.
-	Replace(ctx context.Context, r baseline.Replacement) Failure
+	// Replace drops a change if it has failed and is Replaceable.
+	Replace(ctx context.Context, r Replacement) Failure
 }
 
 // Set has the State of each workflow, including workflows that were renamed or removed. It is safe for concurrent use.

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/lists/baseline"
 )
 
-// MetaOrigin is the metadata with the Origin of a change.
-const MetaOrigin = "understudy-change"
+// MetaKind is the metadata with the kind of a change, and MetaOrigin that with its Origin.
+const MetaKind, MetaOrigin = "change", "understudy-change"
 
 // Origin leads from a message behind a queue back to the key that it changes. Several lists may share a queue, and have equal keys.
 type Origin struct {

@@ -2,12 +2,12 @@ package lists
 
 import (
 	"context"
-	"maps"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/lists/baseline"
 )
 
-// Failure is what Engine.Failure reports of a change.
+// Failure is what Engine.Replace reports of a change.
 type Failure uint8
 
 // The kinds of failures.
@@ -20,48 +20,49 @@ const (
 	ForOperator
 )
 
+// Replacement names a change that may have failed, and the newer one that makes it needless.
+type Replacement struct {
+	ID, By string
+	// Prepare is called before the change is dropped, which lets the next one begin.
+	Prepare func()
+}
+
 // replaceFailed drops the failed changes that newer ones replace. The caller has the turn.
 func (s *State) replaceFailed(ctx context.Context) {
-	engine, unjudged := s.set.engine, map[string]string{}
+	var lines []baseline.Line
 	s.Use(func(j *baseline.Journal) {
-		maps.Insert(unjudged, j.Pending)
-		maps.DeleteFunc(unjudged, j.HasFailed)
-	})
-	for key, id := range unjudged {
-		s.noteFailure(key, id, engine.Failure(ctx, id))
-	}
-	var due []baseline.Replacement
-	s.Use(func(j *baseline.Journal) {
-		for _, r := range j.Replacements() {
-			if !s.offered[r.By] {
-				due = append(due, r)
-			}
+		lines = j.Lines()
+		for i := range lines {
+			lines[i].Later = slices.DeleteFunc(lines[i].Later, func(id string) bool { return s.offered[id] })
 		}
 	})
-	for _, r := range due {
-		if engine.InFlight(r.By) {
-			s.noteFailure(r.Key, r.Failed, engine.Replace(ctx, r))
+	engine, forOperator := s.set.engine, map[string]bool{}
+	for _, line := range lines {
+		by := slices.IndexFunc(line.Later, engine.InFlight)
+		if by < 0 {
+			continue
+		}
+		noteUnsent := func() { s.Use(func(j *baseline.Journal) { j.NoteUnsent(line.Key, line.First) }) }
+		if s.forOperator[line.First] || engine.Replace(ctx, Replacement{ID: line.First, By: line.Later[by], Prepare: noteUnsent}) == ForOperator {
+			forOperator[line.First] = true
 		}
 	}
+	s.forOperator = forOperator
 }
 
-// judgeAgain precedes an Offer, whose kinds depend on what will be replaced. An operator may have edited or retried that since.
-func (s *State) judgeAgain(ctx context.Context, items []baseline.Item) {
-	failed := map[string]string{}
-	s.Use(func(j *baseline.Journal) {
-		for _, item := range items {
-			if id := j.ForgetFailure(item.Key); id != "" {
-				failed[item.Key] = id
-			}
+// Start returns how a change is sent whose turn has come. It does not wait for the state to be saved, because the next master gets the
+// same kind from the same outcomes.
+func (s *State) Start(ctx context.Context, id string, offered Origin) (start baseline.Start, _ error) {
+	var earlier []string
+	s.Use(func(j *baseline.Journal) { earlier = j.Before(offered.Key, id) })
+	for _, predecessor := range earlier {
+		if s.set.engine.InFlight(predecessor) {
+			break
 		}
-	})
-	for key, id := range failed {
-		s.noteFailure(key, id, s.set.engine.Failure(ctx, id))
+		if err := s.settleOne(ctx, offered.Key, predecessor); err != nil {
+			return start, err
+		}
 	}
-}
-
-func (s *State) noteFailure(key, id string, f Failure) {
-	if f != NotFailed {
-		s.Use(func(j *baseline.Journal) { j.Fail(key, id, f == Replaceable) })
-	}
+	s.Use(func(j *baseline.Journal) { start = j.Start(offered.Key, id, offered.Kind) })
+	return start, nil
 }

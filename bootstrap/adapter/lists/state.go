@@ -40,6 +40,8 @@ type State struct {
 	// unwritten are the writes that the mirror has not confirmed.
 	unwritten []baseline.Write
 	erased    time.Time
+	// forOperator has the ids of the failed changes that Engine.Replace has refused.
+	forOperator map[string]bool
 }
 
 // Use calls a function with the journal, which that must not keep. Save stores what it has changed.
@@ -109,8 +111,7 @@ func (s *State) AwaitUsable(ctx context.Context) error {
 }
 
 // Offer makes pending changes of items. Save must succeed before the engine gets them, and Release must follow.
-func (s *State) Offer(ctx context.Context, items []baseline.Item) []baseline.Change {
-	s.judgeAgain(ctx, items)
+func (s *State) Offer(items []baseline.Item) []baseline.Change {
 	changes, prefix := make([]baseline.Change, len(items)), idPrefix+unique()+"-"
 	s.Use(func(j *baseline.Journal) {
 		for i, item := range items {
@@ -221,16 +222,18 @@ func (s *State) settle(ctx context.Context) error {
 		var calls errgroup.Group
 		calls.SetLimit(lookups)
 		for key, id := range ended {
-			calls.Go(func() error {
-				outcome, err := s.set.engine.Outcome(ctx, id)
-				if err == nil {
-					s.Use(func(j *baseline.Journal) { j.Settle(key, id, outcome) })
-				}
-				return err
-			})
+			calls.Go(func() error { return s.settleOne(ctx, key, id) })
 		}
 		if err := calls.Wait(); err != nil || len(ended) == 0 {
 			return err
 		}
 	}
+}
+
+func (s *State) settleOne(ctx context.Context, key, id string) error {
+	outcome, err := s.set.engine.Outcome(ctx, id)
+	if err == nil {
+		s.Use(func(j *baseline.Journal) { j.Settle(key, id, outcome) })
+	}
+	return err
 }

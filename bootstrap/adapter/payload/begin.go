@@ -96,6 +96,19 @@ func (p *Payload) applyEdit(stored []ports.Digest, splitOff map[ports.Digest]rec
 	return edit, err
 }
 
+// Relabel sets metadata of a resumed message that has passed no step, as if it had been received with that.
+func (p *Payload) Relabel(metadata map[string]string) (err error) {
+	for _, b := range p.batches {
+		for key, value := range metadata {
+			b.SetMeta(key, value)
+		}
+	}
+	p.saved.encoded, err = p.encoder.encode(Snapshot{batches: p.batches}, &p.Envelope)
+	p.Originals.resumed, p.Originals.received = p.saved, p.saved
+	p.Originals.resumeForOnError()
+	return err
+}
+
 // InDraft is the value of Split.Batch for a part of the draft.
 const InDraft = -1
 

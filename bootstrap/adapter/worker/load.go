@@ -29,6 +29,11 @@ func (t loading) load(r flow.Load) flow.Event {
 	if err != nil {
 		return failed(err)
 	}
+	if r.FromRecord {
+		if e := t.correctKind(); e.Result != flow.OK {
+			return e
+		}
+	}
 	loaded.Writes = t.accepted.load(t.record != nil)
 	return flow.Event{Loaded: loaded}
 }

@@ -24,7 +24,7 @@ func (w *worker) nextTurn() (next *task) {
 	default:
 	}
 	claim, waiting := l.term.Table.NextTurn(l.Workflow.Config.ID)
-	if claim == nil {
+	if claim == nil && l.Workflow.Config.Consumer.Changes == nil { // the kind of a change depends on the committed end of its predecessor
 		claim, waiting = w.endingTurn.PassTurn()
 	}
 	if claim != nil {

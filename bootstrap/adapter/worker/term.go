@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/keyorder"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/lists"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recent"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/watch"
@@ -32,6 +33,8 @@ type Options struct {
 	CatchingUp func(workflow string, received time.Time) bool
 	// Queues is ports.Call.Queues. It is set before the first loop is made.
 	Queues ports.Queues
+	// Lists is nil without a mirror. It is set before the first loop is made, too.
+	Lists *lists.Set
 	// Abandon, which may be nil, is called before a message ends by a drop or in an on-error. encoded is its payload, or nil.
 	Abandon func(ctx context.Context, workflow, id string, encoded []byte)
 	// Recorder is nil if this node keeps no history.

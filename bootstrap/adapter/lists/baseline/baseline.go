@@ -83,8 +83,11 @@ type pending struct {
 	id string
 	// removes is set if the receiver may lack the key afterwards.
 	removes bool
-	// adds is set if its kind is Added.
-	adds bool
+	// followsGap is set if its predecessor is not known to be delivered, so that the kind with which it was offered may be wrong.
+	// followsDoubt is set as well if the receiver may have got an earlier change that entry.present does not reflect.
+	followsGap, followsDoubt bool
+	// isUnsent is set if it is about to be dropped, and no receiver may have it. That is not saved.
+	isUnsent bool
 }
 
 func (e *entry) isListed() bool { return e.digest != Digest{} }
@@ -107,13 +110,11 @@ type Baseline struct {
 	counts  Counts
 	// unsettled has the keys with pending changes, and unsaved those that have changed since the last piece of the Journal.
 	unsettled, unsaved map[string]bool
-	// failed has only keys with pending changes.
-	failed map[string]failure
 }
 
 // New returns an empty baseline.
 func New() *Baseline {
-	return &Baseline{entries: map[string]*entry{}, unsettled: map[string]bool{}, unsaved: map[string]bool{}, failed: map[string]failure{}}
+	return &Baseline{entries: map[string]*entry{}, unsettled: map[string]bool{}, unsaved: map[string]bool{}}
 }
 
 // Counts returns the current size.
@@ -155,7 +156,6 @@ func (b *Baseline) set(key string, e entry) {
 	} else {
 		e.pending = nil
 		delete(b.unsettled, key)
-		delete(b.failed, key)
 	}
 	if e.isGone() {
 		delete(b.entries, key)
@@ -179,8 +179,7 @@ func (c *Counts) add(key string, e *entry, sign int) {
 
 func (b *Baseline) differs(item Item) bool {
 	e := b.get(item.Key)
-	waitsInVain := len(e.pending) > 1 && b.lacksSuccessor(item.Key)
-	return e.unsure || e.digest != item.Digest || waitsInVain
+	return e.unsure || e.digest != item.Digest
 }
 
 // Offer makes a pending change of an item that differs, or of a removal. It must be saved before the workflow gets it.
@@ -191,7 +190,7 @@ func (b *Baseline) Offer(item Item, newID string) Change {
 		c.ID = e.lostID
 	}
 	present := e.present
-	if n := len(e.pending); n > 0 && !b.lacksSuccessor(item.Key) {
+	if n := len(e.pending); n > 0 {
 		present = !e.pending[n-1].removes
 	}
 	if item.Digest == (Digest{}) {
@@ -199,7 +198,7 @@ func (b *Baseline) Offer(item Item, newID string) Change {
 	} else if present {
 		c.Kind = Changed
 	}
-	newest := pending{id: c.ID, removes: c.Kind == Removed, adds: c.Kind == Added}
+	newest := pending{id: c.ID, removes: c.Kind == Removed}
 	b.put(item.Key, entry{digest: item.Digest, isJSON: item.IsJSON, present: e.present, pending: append(slices.Clip(e.pending), newest)})
 	return c
 }
@@ -242,6 +241,7 @@ func (b *Baseline) Settle(key, id string, outcome Outcome) {
 	case outcome == Delivered:
 		e.present = !e.pending[0].removes
 	case len(e.pending) > 1: // a later change replaces it
+		e.skipFirst()
 	case outcome == Unknown && !e.unsure:
 		e.unsure, e.lostID = true, id
 	default:

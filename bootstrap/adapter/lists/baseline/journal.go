@@ -67,7 +67,20 @@ func Load(pieces map[string][]byte, writer string) *Journal {
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		j.Absorb(name, pieces[name])
 	}
+	if len(headers) > 0 {
+		j.forgetLostIDs()
+	}
 	return j
+}
+
+// forgetLostIDs is for a chain that a second master may have written. A change that was Unknown to it may have ended undelivered under
+// the other, and the mirror would then skip its id.
+func (j *Journal) forgetLostIDs() {
+	for key, e := range j.entries {
+		if e.lostID != "" {
+			j.doubt(key, e.isJSON)
+		}
+	}
 }
 
 func (j *Journal) replay(key string, e entry) {

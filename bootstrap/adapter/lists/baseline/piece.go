@@ -37,13 +37,14 @@ func decodeHeader(data []byte) (h header, body []byte) {
 	return h, body
 }
 
-// The flags of an entry, and those of a pending change. Version 0.7.0 ignores flagAdds.
+// The flags of an entry, and those of a pending change. Version 0.7.0 ignores the last two.
 const (
 	flagJSON = 1 << iota
 	flagPresent
 	flagUnsure
 	flagRemoves
-	flagAdds
+	flagFollowsGap
+	flagFollowsDoubt
 )
 
 func flagIf(set bool, flag byte) byte {
@@ -62,7 +63,7 @@ func appendEntry(body []byte, key string, e entry) []byte {
 	body = append(body, flagIf(e.isJSON, flagJSON)|flagIf(e.present, flagPresent)|flagIf(e.unsure, flagUnsure))
 	body = binary.AppendUvarint(appendText(body, e.lostID), uint64(len(e.pending)))
 	for _, p := range e.pending {
-		body = append(appendText(body, p.id), flagIf(p.removes, flagRemoves)|flagIf(p.adds, flagAdds))
+		body = append(appendText(body, p.id), flagIf(p.removes, flagRemoves)|flagIf(p.followsGap, flagFollowsGap)|flagIf(p.followsDoubt, flagFollowsDoubt))
 	}
 	return body
 }
@@ -77,8 +78,10 @@ func decodeEntries(body []byte, visit func(key string, e entry)) (intact bool) {
 		e.isJSON, e.present, e.unsure = flags&flagJSON != 0, flags&flagPresent != 0, flags&flagUnsure != 0
 		e.lostID = d.text()
 		for n := d.number(); n > 0 && !d.damaged; n-- {
-			id, kind := d.text(), d.number()
-			e.pending = append(e.pending, pending{id: id, removes: kind&flagRemoves != 0, adds: kind&flagAdds != 0})
+			p := pending{id: d.text()}
+			flags := d.number()
+			p.removes, p.followsGap, p.followsDoubt = flags&flagRemoves != 0, flags&flagFollowsGap != 0, flags&flagFollowsDoubt != 0
+			e.pending = append(e.pending, p)
 		}
 		if d.damaged {
 			return false

@@ -2,71 +2,81 @@ package baseline
 
 import "slices"
 
-// This file lets a newer change replace a failed one that no receiver may have. The kind of a change is fixed when it is offered, so only a
-// change whose kind is right without its predecessors can replace them. If none is, the next list offers the key again.
+// This file is about a change that is offered while an earlier one of its key is pending. Its kind assumes that the earlier one arrives.
 
-// failure is what is known of a change that has failed. It is not saved.
-type failure struct {
-	id          string
-	replaceable bool
+// Line is the pending changes of a key that has several.
+type Line struct {
+	Key, First string
+	// Later are the others, oldest first.
+	Later []string
 }
 
-// Replacement names the changes of a key that a newer one makes needless.
-type Replacement struct {
-	Key string
-	// Failed is the oldest pending change, and Waiting are those between it and By.
-	Failed  string
-	Waiting []string
-	By      string
-}
-
-// Fail records that the oldest pending change of a key waits for an operator, and whether a newer change may replace it.
-func (b *Baseline) Fail(key, id string, replaceable bool) {
-	if b.unsettled[key] {
-		b.failed[key] = failure{id: id, replaceable: replaceable}
-	}
-}
-
-// HasFailed reports whether Fail has recorded this change.
-func (b *Baseline) HasFailed(key, id string) bool { return b.failed[key].id == id }
-
-// ForgetFailure undoes Fail for a replaceable change, and returns its id. It returns "" for any other key.
-func (b *Baseline) ForgetFailure(key string) (id string) {
-	if b.isReplaceable(key) {
-		id = b.failed[key].id
-		delete(b.failed, key)
-	}
-	return id
-}
-
-// Replacements returns those that are possible now. They must not be made before the workflow has the change By.
-func (b *Baseline) Replacements() (all []Replacement) {
-	for key := range b.failed {
-		e := b.get(key)
-		successor := e.successor()
-		if !b.isReplaceable(key) || successor == 0 {
+// Lines returns the changes that wait for each other.
+func (b *Baseline) Lines() (all []Line) {
+	for key := range b.unsettled {
+		waiting := b.entries[key].pending
+		if len(waiting) == 1 {
 			continue
 		}
-		r := Replacement{Key: key, Failed: e.pending[0].id, By: e.pending[successor].id}
-		for _, p := range e.pending[1:successor] {
-			r.Waiting = append(r.Waiting, p.id)
+		line := Line{Key: key, First: waiting[0].id}
+		for _, p := range waiting[1:] {
+			line.Later = append(line.Later, p.id)
 		}
-		all = append(all, r)
+		all = append(all, line)
 	}
 	return all
 }
 
-func (b *Baseline) isReplaceable(key string) bool {
-	f := b.failed[key]
-	return f.replaceable && f.id == b.entries[key].pending[0].id
+// Before returns the ids of the pending changes that precede one, oldest first.
+func (b *Baseline) Before(key, id string) (earlier []string) {
+	for _, p := range b.get(key).pending {
+		if p.id == id {
+			return earlier
+		}
+		earlier = append(earlier, p.id)
+	}
+	return nil
 }
 
-// lacksSuccessor reports whether the next change of a key will replace all its pending ones.
-func (b *Baseline) lacksSuccessor(key string) bool {
-	return b.isReplaceable(key) && b.entries[key].successor() == 0
+// NoteUnsent is called before the oldest pending change of a key is dropped, if no receiver may have it.
+func (b *Baseline) NoteUnsent(key, id string) {
+	if e := b.get(key); len(e.pending) > 0 && e.pending[0].id == id {
+		e.pending = slices.Clone(e.pending)
+		e.pending[0].isUnsent = true
+		b.set(key, e)
+	}
 }
 
-// successor returns the index of the first later pending change whose kind is right if no earlier one is delivered, or 0.
-func (e *entry) successor() int {
-	return 1 + slices.IndexFunc(e.pending[1:], func(p pending) bool { return p.removes || p.adds != e.present })
+// skipFirst prepares the second pending change for the end of the first, which is not known to be delivered.
+func (e *entry) skipFirst() {
+	e.pending = slices.Clone(e.pending)
+	first, next := e.pending[0], &e.pending[1]
+	next.followsGap, next.followsDoubt = true, first.followsDoubt || !first.isUnsent
+	if first.removes && !first.isUnsent {
+		e.present = false
+	}
+}
+
+// Start is how a change is sent.
+type Start struct {
+	Kind Kind
+	// Repeats is set if it is unknown whether the receiver has the item.
+	Repeats bool
+}
+
+// Start is called for a change whose predecessors are settled. If the last of them was not delivered, the change is Changed only if the
+// receiver is known to have the item.
+func (b *Baseline) Start(key, id string, offered Kind) Start {
+	e := b.get(key)
+	followsGap := len(e.pending) > 0 && e.pending[0].id == id && e.pending[0].followsGap
+	if !followsGap {
+		return Start{Kind: offered}
+	}
+	start := Start{Kind: Added, Repeats: e.pending[0].followsDoubt && !e.present}
+	if offered == Removed {
+		start.Kind = Removed
+	} else if e.present {
+		start.Kind = Changed
+	}
+	return start
 }

@@ -1,41 +1,48 @@
 package baseline_test
 
 import (
-	"reflect"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/lists/baseline"
 )
 
+// value returns the removal of the key for 0.
 func value(v byte) baseline.Item { return baseline.Item{Key: "k", Digest: baseline.Digest{v}} }
 
-func TestOnlyAReplaceableFailureIsReplaced(t *testing.T) {
-	for replaceable, want := range map[bool]baseline.Kind{true: baseline.Added, false: baseline.Changed} {
-		b := baseline.New()
-		b.Offer(value(1), "typo")
-		b.Fail("k", "typo", replaceable)
-		if differs, _ := b.Read().Add(value(1), place("")); differs {
-			t.Error("the failed value is offered again")
+func TestKindFollowsTheOutcomeOfThePredecessor(t *testing.T) {
+	for name, test := range map[string]struct {
+		delivered, first, second byte
+		outcome                  baseline.Outcome
+		isUnsent                 bool
+		want                     baseline.Start
+	}{
+		"added arrives":         {0, 1, 2, baseline.Delivered, false, baseline.Start{Kind: baseline.Changed}},
+		"added is replaced":     {0, 1, 2, baseline.Undelivered, true, baseline.Start{Kind: baseline.Added}},
+		"added is dropped":      {0, 1, 2, baseline.Undelivered, false, baseline.Start{Kind: baseline.Added, Repeats: true}},
+		"added is forgotten":    {0, 1, 2, baseline.Unknown, false, baseline.Start{Kind: baseline.Added, Repeats: true}},
+		"changed is dropped":    {1, 2, 3, baseline.Undelivered, false, baseline.Start{Kind: baseline.Changed}},
+		"removed arrives":       {1, 0, 2, baseline.Delivered, false, baseline.Start{Kind: baseline.Added}},
+		"removed is replaced":   {1, 0, 2, baseline.Undelivered, true, baseline.Start{Kind: baseline.Changed}},
+		"removed is dropped":    {1, 0, 2, baseline.Undelivered, false, baseline.Start{Kind: baseline.Added, Repeats: true}},
+		"a removal stays as is": {0, 1, 0, baseline.Undelivered, true, baseline.Start{Kind: baseline.Removed}},
+	} {
+		j := baseline.Load(nil, "a")
+		if test.delivered != 0 {
+			j.Offer(value(test.delivered), "earlier")
+			j.Settle("k", "earlier", baseline.Delivered)
 		}
-		if got := b.Offer(value(2), "correction").Kind; got != want || (len(b.Replacements()) == 1) != replaceable {
-			t.Errorf("replaceable is %t: the correction is %s, with the replacements %+v", replaceable, got, b.Replacements())
+		j.Offer(value(test.first), "first")
+		second := j.Offer(value(test.second), "second")
+		if test.isUnsent {
+			j.NoteUnsent("k", "first")
 		}
-	}
-}
-
-func TestTheNextListReplacesAChangeOfTheWrongKind(t *testing.T) {
-	b := baseline.New()
-	b.Offer(value(1), "typo")
-	b.Offer(value(2), "early")
-	b.Fail("k", "typo", true)
-	if got := b.Replacements(); len(got) > 0 {
-		t.Fatalf("an item that has never arrived would be changed: %+v", got)
-	}
-	if differs, _ := b.Read().Add(value(2), place("")); !differs {
-		t.Fatal("the waiting value is not offered again")
-	}
-	want := []baseline.Replacement{{Key: "k", Failed: "typo", Waiting: []string{"early"}, By: "again"}}
-	if kind := b.Offer(value(2), "again").Kind; kind != baseline.Added || !reflect.DeepEqual(b.Replacements(), want) {
-		t.Errorf("got %s, and %+v", kind, b.Replacements())
+		j.Settle("k", "first", test.outcome)
+		pieces := map[string][]byte{}
+		for _, w := range j.Flush() {
+			pieces[w.Name] = w.Data
+		}
+		if got := baseline.Load(pieces, "b").Start("k", second.ID, second.Kind); got != test.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
+		}
 	}
 }

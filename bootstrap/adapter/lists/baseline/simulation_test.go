@@ -55,8 +55,6 @@ type world struct {
 	skipped map[string]bool
 	// replaced has the keys with a change that a newer one has replaced. That may return to the value that the receiver has.
 	replaced map[string]bool
-	// lastOffered has the id of the newest change of each key.
-	lastOffered map[string]string
 	// split is set while two masters work, or the messages of a backup are replayed. Neither keeps the order.
 	split bool
 }
@@ -113,19 +111,26 @@ func (m *master) replace() {
 	isReplaceable := func(id string) bool {
 		return slices.ContainsFunc(m.inFlight, func(c message) bool { return c.ID == id && c.refused && !c.tried && !c.Repeats })
 	}
-	for key, id := range maps.Collect(m.journal.Pending) {
-		m.journal.Fail(key, id, isReplaceable(id))
-	}
-	for _, r := range m.journal.Replacements() {
-		if !m.has(r.By) {
-			continue
-		}
-		m.replaced[r.Key] = true
-		m.inFlight = slices.DeleteFunc(m.inFlight, func(c message) bool { return c.ID == r.Failed || slices.Contains(r.Waiting, c.ID) })
-		for _, id := range append(r.Waiting, r.Failed) {
-			m.outcomes[id] = baseline.Undelivered
+	for _, line := range m.journal.Lines() {
+		if isReplaceable(line.First) && slices.ContainsFunc(line.Later, m.has) {
+			i := slices.IndexFunc(m.inFlight, func(c message) bool { return c.ID == line.First })
+			m.journal.NoteUnsent(line.Key, line.First)
+			m.replaced[line.Key], m.outcomes[line.First] = true, baseline.Undelivered
+			m.inFlight = slices.Delete(m.inFlight, i, i+1)
 		}
 	}
+}
+
+// begin is what the engine does when the turn of a change has come.
+func (m *master) begin(c *message) {
+	for _, id := range m.journal.Before(c.Key, c.ID) {
+		if m.has(id) {
+			break
+		}
+		m.journal.Settle(c.Key, id, m.outcomes[id])
+	}
+	start := m.journal.Start(c.Key, c.ID, c.Kind)
+	c.Kind, c.Repeats = start.Kind, c.Repeats || start.Repeats
 }
 
 func (m *master) settle() bool {
@@ -171,10 +176,9 @@ func (m *master) read(l list) int {
 // send returns false after a crash or a stop.
 func (m *master) send(batch []baseline.Item) bool {
 	var offered []message
-	m.replace()
 	for _, item := range batch {
 		c := m.journal.Offer(item, m.unique())
-		offered, m.lastOffered[c.Key] = append(offered, message{Change: c, number: m.count}), c.ID
+		offered = append(offered, message{Change: c, number: m.count})
 	}
 	if !m.write(m.journal.Flush()) {
 		return false
@@ -215,10 +219,7 @@ func (m *master) work() {
 		if c.refused && m.faulty && !m.fails(3) { // no operator comes
 			return
 		}
-		hasSuccessor := m.lastOffered[key] != c.ID
-		if c.refused && !c.tried && hasSuccessor { // that may have been offered as if this change would never arrive
-			m.skipped[key] = true
-		}
+		m.begin(c)
 		c.tried = c.tried || c.refused
 		if c.refused = m.fails(4) || c.refused && m.fails(2); c.refused {
 			return
@@ -318,7 +319,7 @@ func TestSimulation(t *testing.T) {
 	for seed := range uint64(*seeds) {
 		ok := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{t: t, random: rand.New(rand.NewPCG(seed, 1)), source: list{}, receiver: list{}, newest: map[string]int{}, skipped: map[string]bool{}}
-			w.replaced, w.lastOffered = map[string]bool{}, map[string]string{}
+			w.replaced = map[string]bool{}
 			m := &master{world: w, mirror: mirror{pieces: map[string][]byte{}, outcomes: map[string]baseline.Outcome{}}}
 			m.restart()
 			for range 4 {

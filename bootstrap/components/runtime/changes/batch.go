@@ -13,12 +13,6 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The metadata of a change.
-const (
-	metaChange = "change"
-	metaKey    = ports.MetaChangeKey
-)
-
 // returnPause is how long a change waits after the engine has returned it.
 const returnPause = time.Second
 
@@ -71,7 +65,7 @@ func (b *batch) next(ctx context.Context) (*component.Delivery, error) {
 func (b *batch) delivery(index int) *component.Delivery {
 	c, part := &b.changes[index], component.NewMessage(b.parts[index].Content)
 	maps.Copy(part.Metadata, b.parts[index].Metadata)
-	part.Metadata[metaChange], part.Metadata[metaKey] = string(c.Kind), c.Key
+	part.Metadata[lists.MetaKind], part.Metadata[ports.MetaChangeKey] = string(c.Kind), c.Key
 	part.Metadata[lists.MetaOrigin] = lists.Origin{Workflow: b.workflow, Kind: c.Kind, IsJSON: c.IsJSON, Key: c.Key}.String()
 	var once sync.Once
 	settled := b.settled

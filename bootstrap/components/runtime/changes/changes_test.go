@@ -54,7 +54,7 @@ func TestWhatCountsAsAChange(t *testing.T) {
 		messages, _, err := settingsOf(t, c.key).Try(t.Context(), listOf(&c.before), listOf(&c.after), 10)
 		got := ""
 		for _, d := range messages {
-			got += d.Parts[0].Meta(metaChange) + " " + string(d.Parts[0].Content)
+			got += d.Parts[0].Meta(lists.MetaKind) + " " + string(d.Parts[0].Content)
 		}
 		if got != c.want || err != nil {
 			t.Errorf("%+v: %s, %v", c, got, err)

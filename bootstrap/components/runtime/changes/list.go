@@ -177,7 +177,7 @@ func (c *comparison) confirmRemovals(ctx context.Context) error {
 const batchChanges, batchBytes = 256, 4 << 20
 
 // offer makes the next differences pending. It returns nil if none is left.
-func (c *comparison) offer(ctx context.Context) (*batch, error) {
+func (c *comparison) offer() (*batch, error) {
 	var items []baseline.Item
 	var parts []*component.Message
 	for size := 0; len(items) < batchChanges && size < batchBytes; {
@@ -195,7 +195,7 @@ func (c *comparison) offer(ctx context.Context) (*batch, error) {
 	if len(items) == 0 {
 		return nil, nil
 	}
-	offered := c.state.Offer(ctx, items)
+	offered := c.state.Offer(items)
 	for i := range offered {
 		c.report.Count(offered[i].Kind)
 	}

@@ -97,7 +97,7 @@ func (r *Reader) beginList(ctx context.Context) error {
 }
 
 func (r *Reader) beginBatch(ctx context.Context) (err error) {
-	r.batch, err = r.current.offer(ctx)
+	r.batch, err = r.current.offer()
 	switch {
 	case err != nil:
 		return r.endList(ctx, err)

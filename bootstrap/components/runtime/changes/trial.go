@@ -46,7 +46,7 @@ func (s *Settings) deliverAll(ctx context.Context, state *lists.State, list *Lis
 	defer c.close()
 	for err == nil {
 		var b *batch
-		if b, err = c.offer(ctx); b == nil {
+		if b, err = c.offer(); b == nil {
 			break
 		}
 		for i := range min(len(b.changes), most-len(first)) {
@@ -68,9 +68,7 @@ func (noEngine) Delete(context.Context, []string) error    { return nil }
 func (noEngine) Waiting(string) []string                   { return nil }
 func (noEngine) InFlight(string) bool                      { return false }
 
-func (noEngine) Failure(context.Context, string) lists.Failure { return lists.NotFailed }
-
-func (noEngine) Replace(context.Context, baseline.Replacement) lists.Failure { return lists.NotFailed }
+func (noEngine) Replace(context.Context, lists.Replacement) lists.Failure { return lists.NotFailed }
 
 func (noEngine) Outcome(context.Context, string) (baseline.Outcome, error) {
 	return baseline.Delivered, nil
