@@ -20,7 +20,7 @@ var (
 	// silentTypes put nothing into the message that a write could depend on.
 	silentTypes = []string{"log", "metric", "sleep", "noop", "rate_limit", "reply", "sync_response"}
 	// splittingTypes make several parts of one. Other services may do so too, which only shows when they run.
-	splittingTypes = []string{"unarchive", "csv", "xlsx", "fixed", "edi"}
+	splittingTypes = []string{"unarchive", "csv", "xlsx", "fixed", "edi", "hl7"}
 	// separatingTypes run their services for each part alone.
 	separatingTypes = []string{"try", "catch", "for_each", "parallel", "subflow", "retry"}
 	mappingTypes    = []string{"mapping", "mutation", "bloblang"}

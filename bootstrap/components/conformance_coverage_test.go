@@ -19,6 +19,8 @@ var conformanceRuns = map[string]string{
 	"file producer":        "conformance_wrapped_test.go TestFileConformance",
 	"format_csv service":   "conformance_test.go TestFormatCSVConformance",
 	"edi service":          "conformance_formats_test.go TestEDIConformance",
+	"hl7 service":          "conformance_formats_test.go TestHL7Conformance",
+	"format_hl7 service":   "conformance_formats_test.go TestFormatHL7Conformance",
 	"format_edi service":   "conformance_formats_test.go TestFormatEDIConformance",
 	"format_fixed service": "conformance_formats_test.go TestFormatFixedConformance",
 	"format_xlsx service":  "conformance_formats_test.go TestFormatXLSXConformance",

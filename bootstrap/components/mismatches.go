@@ -59,15 +59,15 @@ func afterConsumer(consumer, s *steptree.Step) mismatch {
 		records = value.Value
 	}
 	isOneOf := func(value string, values ...string) bool { return slices.Contains(values, value) }
-	found := mismatch{released: !isOneOf(records, "xlsx", "fixed", "edi") && !isOneOf(s.Type, "xlsx", "fixed", "edi")}
-	splits, makesObjects := isOneOf(records, "lines", "csv", "xlsx", "fixed", "edi", "xml"), isOneOf(records, "csv", "xlsx", "fixed", "edi")
+	found := mismatch{released: !isOneOf(records, "xlsx", "fixed", "edi", "hl7") && !isOneOf(s.Type, "xlsx", "fixed", "edi", "hl7")}
+	splits, makesObjects := isOneOf(records, "lines", "csv", "xlsx", "fixed", "edi", "hl7", "xml"), isOneOf(records, "csv", "xlsx", "fixed", "edi", "hl7")
 	switch {
 	case isOneOf(s.Type, "pgp_decrypt", "decompress", "xlsx") && records != s.Type && hasOption(consumer, "records", "charset"):
 		// An armoured file survives a conversion, and a file that is not in the charset stays as it is.
 		found.doubtful = !splits && (s.Type != "xlsx" || hasValue(consumer.Options, "charset", "", "auto", "utf-8"))
 		found.advice = fmt.Sprintf("the consumer applies records and charset before %s, which destroys the file; remove them, and split or "+
 			"convert the content with services after %[1]s", s.Type)
-	case makesObjects && (isOneOf(s.Type, "csv", "xlsx", "fixed", "edi") || s.Type == "xml" && hasValue(s.Options, "operator", "", "to_json", "split")):
+	case makesObjects && (isOneOf(s.Type, "csv", "xlsx", "fixed", "edi", "hl7") || s.Type == "xml" && hasValue(s.Options, "operator", "", "to_json", "split")):
 		found.advice = fmt.Sprintf("with records: %s each message is already a JSON object, which %s cannot read; remove the service, or "+
 			"remove records to read the file as one message", records, s.Type)
 	}

@@ -35,6 +35,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/edi"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/fixed"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/hl7"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/jolt"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/pgp"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/schema"
@@ -78,7 +79,7 @@ func nativeTypes(memory *budget.Budget) native.Types {
 		{Definition: processors.Command(), Needs: processors.CommandNeeds},
 		// Passing a line through the goroutines of a stream takes longer than writing it.
 		{Definition: fileoutput.Definition(), Traits: native.Traits{IdleUntilWrite: true}, Direct: true, InTurn: true, Needs: fileoutput.Needs},
-	}, native.TypesOf(slices.Concat(csv.Components(), edi.Components(), fixed.Components(), xlsx.Components(), formats.Components())...), xml.Types(), native.TypesOf(subflow.Definition()))
+	}, native.TypesOf(slices.Concat(csv.Components(), edi.Components(), hl7.Components(), fixed.Components(), xlsx.Components(), formats.Components())...), xml.Types(), native.TypesOf(subflow.Definition()))
 }
 
 // extend replaces some of Benthos's own types with repaired ones.

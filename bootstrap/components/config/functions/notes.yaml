@@ -87,6 +87,9 @@
   description: Returns a list with every match of an XPath 1.0 expression as XML. An attribute gives its value.
 - for: [.xml_append]
   description: Adds XML documents to the first element that matches `path`. A path of plain names is created if it is missing.
+- for: [.hl7]
+  description: Returns the text at an address such as PID-5.1 in a message of HL7 version 2 or in its JSON form, or null. With `[*]` it returns a list.
+  example: {mapping: 'root = content().hl7("MSH-9.2")', input: 'MSH|^~\&|||||||ADT^A01', output: 'A01'}
 - for: [.format_csv]
   description: Writes rows as CSV. The parameters are options of the service format_csv.
 

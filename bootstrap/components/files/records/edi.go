@@ -1,7 +1,6 @@
 package records
 
 import (
-	"fmt"
 	"log/slog"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/edi"
@@ -9,12 +8,7 @@ import (
 )
 
 func (f *format) readEDI(options *component.Config) {
-	splitter, err := edi.NewSplitter(options.Object("edi"), func(size int64) error {
-		if size > f.limit {
-			return fmt.Errorf("it has more than %d bytes, which is max-size", f.limit)
-		}
-		return nil
-	})
+	splitter, err := edi.NewSplitter(options.Object("edi"), f.checkSize)
 	if err != nil {
 		options.Errorf("edi", "%v", err)
 	}

@@ -16,7 +16,7 @@ const endingSize = 8
 const endOfFile = "\x1a"
 
 func (f *format) HasLines() bool {
-	return f.kind == kindLines || f.kind == kindCSV || f.kind == kindFixed
+	return f.kind == kindLines || f.kind == kindCSV || f.kind == kindFixed || f.kind == kindHL7
 }
 
 func (f *format) EndsWithinLine(open func(int64) (io.ReadCloser, error), size int64) (bool, error) {
@@ -28,6 +28,9 @@ func (f *format) EndsWithinLine(open func(int64) (io.ReadCloser, error), size in
 	}
 	t := &text{open: open, size: size}
 	defer t.close()
+	if f.kind == kindHL7 && endsWithTrailer(t) {
+		return false, nil
+	}
 	ending, err := io.ReadAll(t.raw(max(0, size-endingSize)))
 	if err != nil || bytes.HasSuffix(ending, []byte("\n")) {
 		return false, err

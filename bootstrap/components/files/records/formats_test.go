@@ -111,6 +111,35 @@ func TestEDIContinuesBehindEachMessage(t *testing.T) {
 	}
 }
 
+func TestHL7ContinuesBehindEachMessage(t *testing.T) {
+	const message = "MSH|^~\\&|\xfc|||||||||||||||8859/1\rPID|1\r"
+	const file = "FHS|^~\\&\rBHS|^~\\&|||||||||B7\r" + message + "MSH|^~\\&\rbad\r" + message + "BTS|3\rFTS|1"
+	const want = `{"segments":[{"tag":"MSH","f1_1":"|","f2_1":"^~\\&","f3_1":"ü"`
+	latin, err := charset.NewDecoder("windows-1252", "")
+	must(t, err)
+	for _, decoder := range []*charset.Decoder{nil, latin} {
+		format := newFormat(t, "records: hl7", decoder)
+		expectFromEachPosition(t, format, file, want, "fault: MSH|", want)
+		for size := range strings.Index(file, "FTS") + len("FTS") {
+			if all, err := readFrom(format, file[:size], records.Position{}, size); err != nil || len(all) != 1 || !all[0].Last {
+				t.Errorf("the first %d bytes give %+v, %v", size, all, err)
+			}
+		}
+		long := strings.Repeat(message, 500)
+		if _, err := readFrom(format, long, records.Position{}, len(long)-20); !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("a broken source gives %v", err)
+		}
+		for content, want := range map[string]bool{file: false, message: false, message + "PV1|1": true} {
+			open := func(offset int64) (io.ReadCloser, error) {
+				return io.NopCloser(strings.NewReader(content[offset:])), nil
+			}
+			if got, err := format.EndsWithinLine(open, int64(len(content))); got != want || err != nil {
+				t.Errorf("%q ends within a line: %v, %v", content, got, err)
+			}
+		}
+	}
+}
+
 func TestSubtotalsDoNotDependOnThePosition(t *testing.T) {
 	leveltest.UseForMethods(t, compatibility.Newest)
 	const rows = 1200 // more than the head of a stream

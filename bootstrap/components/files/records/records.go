@@ -1,4 +1,4 @@
-// Package records splits a file into lines, rows, fixed-width records, EDI messages or XML elements while it is read, and continues at a saved position.
+// Package records splits a file into lines, rows, fixed-width records, EDI or HL7 messages or XML elements while it is read, and continues at a saved position.
 package records
 
 import (
@@ -64,7 +64,7 @@ type Position struct {
 	// Offset counts the bytes of the text after its conversion to UTF-8, and Lines its line breaks.
 	Offset int64 `json:"offset,omitempty"`
 	Lines  int   `json:"lines,omitempty"`
-	// Messages counts the messages that have been read of the EDI interchange at Offset.
+	// Messages counts the messages that have been read of the EDI interchange at Offset, or of the HL7 file.
 	Messages int `json:"messages,omitempty"`
 	// CSV replaces Offset and Lines for that format, and for a workbook.
 	CSV csv.Position `json:"csv,omitzero"`
@@ -80,13 +80,14 @@ const (
 	kindXLSX  = "xlsx"
 	kindFixed = "fixed"
 	kindEDI   = "edi"
+	kindHL7   = "hl7"
 	kindXML   = "xml"
 )
 
 // Options returns the options that Read needs.
 func Options() []component.Option {
 	return []component.Option{
-		{Name: "records", Type: component.TypeString, Choices: []string{kindLines, kindCSV, kindXLSX, kindFixed, kindEDI, kindXML},
+		{Name: "records", Type: component.TypeString, Choices: []string{kindLines, kindCSV, kindXLSX, kindFixed, kindEDI, kindHL7, kindXML},
 			Doc: "Read a file of any size as a stream, and make a message of each [record](files.md#read-records)."},
 		{Name: "csv", Type: component.TypeObject, Options: linkedTo("csv.md", csv.Options()), Doc: "For `records: csv`. The options of the service [`csv`](csv.md)."},
 		{Name: "xlsx", Type: component.TypeObject, Options: xlsx.Options(), Doc: "For `records: xlsx`. The options of the service [`xlsx`](xlsx.md)."},
@@ -133,6 +134,8 @@ func Read(options *component.Config, decoder *charset.Decoder, limit int64) Form
 		f.readFixed(options)
 	case kindEDI:
 		f.readEDI(options)
+	case kindHL7:
+		f.split = f.splitHL7
 	case kindXML:
 		selector, err := parseSelector(options.String("element"))
 		if err != nil {
@@ -212,6 +215,13 @@ func (r *reader) read() (record Record, err error) {
 		}
 	}
 	return r.next()
+}
+
+func (f *format) checkSize(size int64) error {
+	if size > f.limit {
+		return fmt.Errorf("it has more than %d bytes, which is max-size", f.limit)
+	}
+	return nil
 }
 
 func tooLarge(line int, limit int64) error {

@@ -1,9 +1,11 @@
 package er7
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -101,4 +103,14 @@ func (s *Syntax) AppendEscaped(out []byte, text string) (_ []byte, exact bool) {
 		rest = rest[width:]
 	}
 	return out, exact
+}
+
+// IsValue reports whether raw can stand between two delimiters as one value.
+func (s *Syntax) IsValue(raw []byte) bool {
+	for _, delimiter := range []byte{s.Component, s.Repetition, s.Subcomponent} {
+		if s.index(raw, delimiter) >= 0 {
+			return false
+		}
+	}
+	return s.index(append(slices.Clip(raw), s.Field), s.Field) == len(raw) && !bytes.Contains(raw, []byte(s.Ending))
 }

@@ -1,0 +1,104 @@
+package hl7
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/hl7/er7"
+)
+
+const tagMessage = "MSH"
+
+// source is a message that is being read.
+type source struct {
+	*er7.Message
+	speller
+	raw []byte
+	// charset and declared are those of its form.
+	charset, declared string
+}
+
+// openMessage reads the header. encoding, unless it is "", replaces MSH-18. If it is wide, raw has been converted to UTF-8.
+func openMessage(raw []byte, encoding string) (*source, error) {
+	m, err := er7.Parse(raw)
+	if err != nil {
+		return nil, err
+	}
+	s := &source{Message: m, raw: raw, speller: speller{syntax: m.Syntax}}
+	switch {
+	case IsWide(encoding) || bytes.HasPrefix(raw, []byte(er7.ByteOrderMark)):
+		s.codec = lookUp(nameUTF8)
+	case encoding != "":
+		if s.codec = lookUp(encoding); s.codec == nil {
+			return nil, errUnknownCharset(encoding)
+		}
+	default:
+		s.codec = declaredCodec(s.declaration()).correctedFor(raw)
+	}
+	if s.codec.name == nameASCII && s.codec.doubt == nil {
+		s.codec = s.codec.correctedFor(raw)
+	}
+	m.Syntax.Layout = s.codec.layout
+	names := s.declaration()
+	s.hasAlternatives = len(names) > 1
+	// A converted message is written in the character set that it declares, if it declares one.
+	if declaredCodec(names).name != s.codec.name && (!IsWide(encoding) || len(names) == 0) {
+		s.charset, s.declared = s.codec.name, strings.Join(names, "~")
+	}
+	return s, nil
+}
+
+func (s *source) declaration() []string {
+	ascii := speller{syntax: s.Syntax, codec: s.codec}
+	if ascii.codec == nil {
+		ascii.codec = lookUp(nameASCII)
+	}
+	var leaves []leaf
+	_ = eachValue(tagMessage, charsetField, s.Header.Field(charsetField), func(at place, v er7.Value) error { // reading the value reports its errors
+		l, err := ascii.leaf(at, v)
+		leaves = append(leaves, l)
+		return err
+	})
+	return declaration(leaves)
+}
+
+func (s speller) leaf(at place, v er7.Value) (leaf, error) {
+	if v.IsNull() {
+		return leaf{place: at, isNull: true}, nil
+	}
+	text, err := s.text(v.Raw)
+	return leaf{place: at, text: text}, err
+}
+
+// checkSegment refuses a line that is not one segment of the message. number counts from 1.
+func (s *source) checkSegment(number int, segment er7.Segment) error {
+	ending := map[string]string{"\r": "CR", "\n": "LF", "\r\n": "CR LF"}[s.Syntax.Ending]
+	switch tag := segment.ID(); {
+	case tag == "":
+		return fmt.Errorf("segment %d does not begin with an id such as PID; the sender must end every segment with %s, as it ends MSH, and escape "+
+			"line breaks in values", number, ending)
+	case number > 1 && isBoundary(tag):
+		return fmt.Errorf("segment %d is %s, so the content %w", number, tag, errSeveral)
+	case s.Syntax.Ending != "\r" && s.hidesSegment(segment.Raw): // a line feed is common in the texts of a message with CR
+		return fmt.Errorf("segment %d (%s) does not end with %s, as MSH does; have the sender end all segments alike", number, tag, ending)
+	}
+	return nil
+}
+
+var errSeveral = errors.New("is more than one message; split it with records: hl7 or the service hl7")
+
+// hidesSegment reports whether the start of a segment follows a line break.
+func (s *source) hidesSegment(raw []byte) bool {
+	for {
+		at := bytes.IndexAny(raw, "\r\n")
+		if at < 0 {
+			return false
+		}
+		raw = raw[at+1:]
+		if len(raw) > tagSize && raw[tagSize] == s.Syntax.Field && er7.IsID(string(raw[:tagSize])) {
+			return true
+		}
+	}
+}
