@@ -12,6 +12,9 @@ import (
 // HealthMemory is the name of the health monitor's state in ports.Memory. The path of a component always has a slash.
 const HealthMemory = "health"
 
+// IncidentMemory is the name of the past incidents. With its slash, it is a routine mark for releases up to 0.7.0 too.
+const IncidentMemory = HealthMemory + "/incidents"
+
 // isRoutine reports whether a master writes a mark even if it has no work, as a consumer saves its state when it opens. A refresh token,
 // whose name begins with a slash, is no such mark: it may have replaced the one in the backup.
 func isRoutine(id string) bool {

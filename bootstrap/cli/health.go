@@ -32,13 +32,19 @@ const partialNote = "this node cannot query the master, so workflows are not cov
 func newHealthCommand(asked target) *cobra.Command {
 	var output outputFlag
 	var channel channelFilter
+	var since string
 	cmd := &cobra.Command{
 		Use:   healthCommand,
 		Short: "show whether the cluster is ok, degraded or failing, and why",
 		Long: "Prints the verdict on the whole cluster, with a remedy for each reason. The exit code is that of a Nagios plugin:\n" +
-			"0 ok, 1 degraded, 2 failing, 3 unknown (the node does not answer, or the command line is wrong).",
+			"0 ok, 1 degraded, 2 failing, 3 unknown (the node does not answer, or the command line is wrong).\n" +
+			"With --since it also lists the open and the ended incidents of that period; the exit code is still that of the present.",
 		Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			query, err := incidentQuery(cmd.Flags().Changed("since"), since, channel)
+			if err != nil {
+				return err
+			}
 			s, err := channel.apply(requireUp(asked.status(cmd.Context(), false)))
 			if err != nil {
 				return err
@@ -50,6 +56,11 @@ func newHealthCommand(asked target) *cobra.Command {
 			if channel != "" && s.Health.Partial && len(s.Health.Reasons) == 0 {
 				return fmt.Errorf("there is no verdict on channel %s: %s; ask the master", channel, partialNote)
 			}
+			if query != nil {
+				if s.Health.IncidentLog, err = asked.incidents(cmd.Context(), query); err != nil {
+					return err
+				}
+			}
 			if err := show(cmd.OutOrStdout(), output, s.Health, printHealth); err != nil {
 				return err
 			}
@@ -59,6 +70,7 @@ func newHealthCommand(asked target) *cobra.Command {
 	output.add(cmd)
 	asked.addFlags(cmd)
 	channel.add(cmd, "judge only this channel, and the cluster that it runs on")
+	cmd.Flags().StringVar(&since, "since", "", "also list the incidents since this `time`: 12h (ago), 2026-03-01 or 2026-03-01T18:00")
 	return cmd
 }
 
@@ -89,6 +101,9 @@ func printHealth(w io.Writer, h *controlv1.Health) error {
 	lines := facts{screen: screenOf(w)}
 	for _, r := range h.Reasons {
 		lines.add(verdictTone(r.Level), r.Level, withoutBars(r.Text))
+		if r.SinceUnixNano != 0 { // a node up to 0.7.0 may report none
+			lines.add(normal, "", "since "+toSecond(r.SinceUnixNano))
+		}
 		lines.add(normal, "", withoutBars(r.Remedy))
 	}
 	for _, r := range h.Notices {
@@ -96,6 +111,9 @@ func printHealth(w io.Writer, h *controlv1.Health) error {
 		lines.add(normal, "", withoutBars(r.Remedy))
 	}
 	lines.write(w)
+	if h.IncidentLog != nil {
+		printIncidents(w, h.IncidentLog)
+	}
 	return nil
 }
 

@@ -204,6 +204,7 @@ func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes
 	serveLogin(rs)
 	servePage(rs)
 	serveProfile(rs, source)
+	serveIncidents(rs, source)
 	serveWatch(rs)
 	serveWorkflow(rs, source)
 	return rs

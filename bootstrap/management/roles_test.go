@@ -123,7 +123,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 	rights := map[string][]string{
 		everybody: {
 			"GET /", "GET /openapi.json", "GET /ui/", "GET /login", "POST /login", "POST /logout", "GET /login/oidc", "GET /login/oidc/callback",
-			"GET /status", "GET /status?of=cluster", "GET /failed", "GET /inflight", "GET /inflight/active", "GET /takeovers",
+			"GET /status", "GET /status?of=cluster", "GET /failed", "GET /inflight", "GET /inflight/active", "GET /takeovers", "GET /incidents",
 			"GET /history", "GET /history/show?id=m", "GET /profile", "GET /activity", "GET /workflow?id=w", "GET /map", "GET /inflight/list",
 		},
 		viewersUp: {"GET /history?key=order=4711", "GET /inflight/list?q=4711"},

@@ -30,6 +30,7 @@ var treatments = map[string]treatment{
 	"GET /login/oidc":          public,
 	"GET /login/oidc/callback": public,
 	"GET /activity":            public,
+	"GET /incidents":           public,
 	"GET /takeovers":           public,
 
 	"GET /status":              byChannel,

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/backup"
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/incident"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/health/notify"
 	"github.com/understudy-ha/understudy/bootstrap/history/activity"
@@ -45,6 +46,11 @@ func (r *runner) newMonitor() *monitor.Monitor {
 	if !r.setup.isWorker() { // a worker sends no notifications
 		options.Routes = func() notify.Routes { return node.release().routes }
 	}
+	options.Adapter = func() incident.Adapter {
+		release := node.release()
+		return incident.Adapter{Owners: release.routes.Owners, Servers: release.servers}
+	}
+	options.IncidentMark = incidentMark{r.engine.mark(backup.IncidentMemory)}
 	options.UsesLocalTime = func() bool { return node.release().usesLocalTime }
 	m := monitor.New(node, options)
 	r.setup.level.askPeers = m.ExchangeWithPeers
@@ -80,6 +86,11 @@ func (r *runner) watchSetAside(ctx context.Context) {
 
 // ExchangeHealth implements control.Node.
 func (r *runner) ExchangeHealth(request []byte) ([]byte, error) { return r.monitor.Serve(request) }
+
+// Incidents implements control.Node.
+func (r *runner) Incidents(query *controlv1.IncidentQuery) *controlv1.IncidentLog {
+	return r.monitor.Incidents(query)
+}
 
 // notifyTakeover passes an operator's handover to the monitor, and a promotion unless it is the cluster's first.
 func (r *runner) notifyTakeover(c host.Change) {

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/pgp"
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/incident"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/health/notify"
 )
@@ -19,6 +20,7 @@ type releaseHealth struct {
 	config        *spec.Config
 	limits        map[string]health.Limits
 	routes        notify.Routes
+	servers       map[incident.StepID]string
 	certificates  []monitor.CertificateFile
 	usesLocalTime bool
 }
@@ -32,7 +34,7 @@ func (m *monitored) release() *releaseHealth {
 	if known := m.searched.Load(); known != nil && known.config == cfg {
 		return known
 	}
-	found := &releaseHealth{config: cfg, limits: map[string]health.Limits{}, routes: routesOf(cfg)}
+	found := &releaseHealth{config: cfg, limits: map[string]health.Limits{}, routes: routesOf(cfg), servers: serversOf(cfg)}
 	for _, channel := range cfg.Channels {
 		for i := range channel.Workflows {
 			found.limits[channel.Workflows[i].ID] = channel.Workflows[i].Health

@@ -281,7 +281,7 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/management/openapi", "bootstrap/config/offline", "bootstrap/adapter/...", "bootstrap/role/supervisor",
 			"bootstrap/management/attachment", "bootstrap/role/parity",
-			"bootstrap/internal/privatefile", "internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
+			"bootstrap/internal/privatefile", "internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/incident", "bootstrap/health/monitor", "bootstrap/health/notify/...",
 			"bootstrap/adapter/budget", "bootstrap/config/release/...", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "bootstrap/internal/diskspace", "bootstrap/config/scaffold", "failover/multicast",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property", "bootstrap/backup", "bootstrap/node/recentlog",
@@ -359,6 +359,12 @@ var importRules = []importRule{
 		why:      "a core is pure: observations and the time in, a verdict or notifications out",
 	},
 	{
+		packages: []string{"bootstrap/health/incident"},
+		ours:     []string{"bootstrap/health", "bootstrap/health/notify"},
+		std:      noIO,
+		why:      "a core is pure: verdicts and the time in, alarms and incidents out",
+	},
+	{
 		packages: []string{"bootstrap/health/notify/destination"},
 		ours:     []string{"bootstrap/health", "bootstrap/health/notify", "bootstrap/internal/oauthtoken", "internal/textfile"},
 		third:    []string{"github.com/wneessen/go-mail"},
@@ -366,7 +372,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/health/monitor"},
-		ours:     []string{"bootstrap/internal/diskspace", "bootstrap/health", "bootstrap/health/notify", "bootstrap/health/stall", "proto/gen/...", "internal/durable"},
+		ours:     []string{"bootstrap/internal/diskspace", "bootstrap/health", "bootstrap/health/incident", "bootstrap/health/notify", "bootstrap/health/stall", "proto/gen/...", "internal/durable"},
 		third:    []string{"golang.org/x/sys/..."},
 		why:      "the monitor observes its node through an interface of its own",
 	},

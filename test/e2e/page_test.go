@@ -138,6 +138,10 @@ func TestPage(t *testing.T) {
 	browser.sees(".legend", "takeover at")
 	browser.sees(".totals", " failed") // on the previous master
 
+	browser.presses("[data-key=tab-incidents]")
+	browser.sees("[data-key=incidents] tbody", "workflow orders has made no progress") // on the previous master
+	browser.fits()
+
 	browser.presses("[data-key=tab-failed]")
 	browser.sees("[data-key=failed]", "<b>no such customer</b>") // as text
 	browser.fits()

@@ -19,7 +19,7 @@ var syncBudget = []struct {
 	what, pattern string
 	most          int
 }{
-	{"the background", `/data(>|/\.?mirror-term|/takeovers|/probe|/history|/audit|/\.(health|activity|clock))`, 100},
+	{"the background", `/data(>|/\.?mirror-term|/takeovers|/probe|/history|/audit|/\.(health|incidents|activity|clock))`, 100},
 	{"term and vote, in place", `fdatasync.*/data/failover/(term|vote)>`, 3},
 	{"the mirror", `/data/mirror/`, 5},
 	{"the input folder", `/in>`, 1},

@@ -25,6 +25,8 @@ type envelope struct {
 	Revision revision `json:"revision,omitzero"`
 	Has      revision `json:"has,omitzero"`
 	State    state    `json:"state"`
+	// Incidents is nil before version 0.8.0.
+	Incidents *incidentCopy `json:"incidents,omitempty"`
 	// Sent is the time of the sender; zero before version 0.5.0.
 	Sent time.Time `json:"sent,omitzero"`
 	// Workers are the reports that workers have sent to the master, which passes them on to the standbys.
@@ -144,6 +146,7 @@ func (m *Monitor) Serve(request []byte) ([]byte, error) {
 func (m *Monitor) envelopeLocked(recipient string, withWorkers bool) ([]byte, error) {
 	known := m.others[recipient]
 	e := envelope{Changes: m.changes.since(known.has, m.own), Revision: m.changes.latest, Has: known.revision, Sent: time.Now(), State: m.stateLocked()}
+	e.Incidents = m.incidents.copyFor(recipient)
 	if e.Changes == nil {
 		e.Report = m.own
 	}
@@ -170,6 +173,7 @@ func (m *Monitor) receive(data []byte, asked time.Time) (*health.Report, error) 
 	if e.Changes != nil {
 		e.Report = e.Changes.Report
 	}
+	m.incidents.receive(e.Report.Node, e.Incidents)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	retention.Observe(e.Report.Time)

@@ -1,5 +1,5 @@
-// Package monitor watches the health of a node's cluster. It is the shell around two pure packages: it measures its node, exchanges reports
-// with the other nodes, has package health judge them, and sends what package notify decides.
+// Package monitor watches the health of a node's cluster. It is the shell around three pure packages: it measures its node, exchanges reports
+// with the other nodes, has package health judge them, sends what package notify decides, and keeps what package incident records.
 //
 // Messages never wait for the monitor. Its disk, its peers and its destinations each have a goroutine, so that none delays another.
 package monitor
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/incident"
 	"github.com/understudy-ha/understudy/bootstrap/health/notify"
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -68,6 +69,10 @@ type Options struct {
 	Destinations       []Destination
 	// Routes, which may be nil, returns those of the release in use. It must not block.
 	Routes func() notify.Routes
+	// Adapter, which may be nil, describes the release in use. It must not block.
+	Adapter func() incident.Adapter
+	// IncidentMark, which may be nil, is the copy of the past incidents in the mirror.
+	IncidentMark replicated.Mark
 	// Delay and Interval are those of notify.Config.
 	Delay, Interval time.Duration
 	// UsesLocalTime, which may be nil, reports whether the results of a workflow depend on the time zone of the system.
@@ -92,7 +97,8 @@ type Monitor struct {
 	node    Node
 	options Options
 	// stored keeps the shared state.
-	stored replicated.Value
+	stored    replicated.Value
+	incidents *incidents
 	// share and save wake the goroutines that exchange and store the state.
 	share, save chan struct{}
 
@@ -129,6 +135,7 @@ func New(node Node, options Options) *Monitor {
 		meters: meters{}, others: map[string]received{}, arrivals: map[string]health.Arrival{}, failures: map[string]error{}, informed: time.Now(),
 		stalls: stallRecords{}, changes: newChangeLog(time.Now()),
 	}
+	m.incidents = newIncidents(&m.options)
 	m.load()
 	return m
 }
@@ -141,17 +148,20 @@ func (m *Monitor) Run(ctx context.Context) {
 	})
 	work.Go(func() { repeat(ctx, time.Hour, m.save, m.store) })
 	work.Go(func() { m.stored.Follow(ctx, interval) })
+	work.Go(func() { m.incidents.keep(ctx) })
 	repeat(ctx, interval, nil, func() {
 		for _, n := range m.step(m.node.Status(ctx)) {
 			work.Go(func() { m.send(ctx, n) })
 		}
 		m.changed()
+		m.incidents.announce(ctx)
 	})
 	work.Wait()
 
 	m.mu.Lock()
 	m.recordArrivalsLocked(time.Now())
 	m.mu.Unlock()
+	_ = m.incidents.stored.SaveFile() // keep has reported a disk that fails
 	if m.store(); m.encodedState() != "" {
 		replicated.Each(m.peers(ctx), func(node string) error { return m.exchange(context.WithoutCancel(ctx), node) })
 	}
@@ -181,12 +191,12 @@ func (m *Monitor) changed() {
 	}
 }
 
-// Health returns the verdict for a fresh status of this node.
+// Health returns the verdict for a fresh status of this node. Every reason in it has a start.
 func (m *Monitor) Health(status *controlv1.StatusResponse) *controlv1.Health {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	o := m.observeLocked(status, time.Now())
-	return healthProto(&o, health.Judge(o))
+	return healthProto(&o, m.incidents.date(health.Judge(o), o.Own.Time))
 }
 
 // observeLocked updates this node's report, and returns it together with those of the other nodes.

@@ -24,6 +24,7 @@ func (m *Monitor) step(status *controlv1.StatusResponse) []notify.Notification {
 	if m.options.Judged != nil {
 		m.options.Judged(&verdict)
 	}
+	m.incidents.record(&o, verdict)
 	if !verdict.Partial {
 		m.informed = now
 	} else if now.Sub(m.informed) > reportLifetime {

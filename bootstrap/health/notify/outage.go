@@ -26,7 +26,8 @@ var symptoms = []string{
 	"connection-test", "unfit", "polls-fail", "passed-over", "program-failed",
 }
 
-func isSymptom(r health.Reason) bool { return r.Workflow != "" && slices.Contains(symptoms, r.Code) }
+// IsSymptom reports whether an outage of its workflow can cause a reason.
+func IsSymptom(r health.Reason) bool { return r.Workflow != "" && slices.Contains(symptoms, r.Code) }
 
 // isOutage reports whether a reason means that a workflow cannot work, on one node at least.
 func isOutage(r health.Reason) bool {
@@ -99,7 +100,7 @@ func (o *workflowOutage) leads(r health.Reason) bool {
 
 // continues reports whether an open incident lasts under another reason.
 func (o *workflowOutage) continues(former health.Reason) bool {
-	return isSymptom(former) && o.reason.Level >= former.Level
+	return IsSymptom(former) && o.reason.Level >= former.Level
 }
 
 // aftermathOf returns how long a symptom is attributed to an outage that has been resolved. delay is Config.Delay.
@@ -113,7 +114,7 @@ func aftermathOf(r health.Reason, delay time.Duration) time.Duration {
 // holdsBack reports whether a reason, which has lasted since some time, must not open an incident now.
 func (o *workflowOutage) holdsBack(r health.Reason, since, now time.Time, delay time.Duration) bool {
 	switch {
-	case !isSymptom(r):
+	case !IsSymptom(r):
 		return false
 	case o.leads(r):
 		return o.open >= r.Level

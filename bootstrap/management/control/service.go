@@ -40,6 +40,8 @@ type Node interface {
 	Probe() management.Probe
 	// ExchangeHealth takes the health report of another node, and returns this node's.
 	ExchangeHealth(report []byte) ([]byte, error)
+	// Incidents returns those in this node's copy of the log.
+	Incidents(query *controlv1.IncidentQuery) *controlv1.IncidentLog
 	Host() *host.Node
 	// HasElection reports whether a plugin holds an election.
 	HasElection() bool

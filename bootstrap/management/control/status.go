@@ -77,6 +77,9 @@ func (s *statusHandler) Status(ctx context.Context, request *controlv1.StatusReq
 			own.SharedSettings = &controlv1.SharedSettings{Values: values}
 		}
 	}
+	if request.Incidents != nil && own.Health != nil { // a node that is starting has no verdict
+		own.Health.IncidentLog = s.node.Incidents(request.Incidents)
+	}
 	if request.OfCluster {
 		own.Others = s.othersStatus(ctx, own)
 		own.Warnings = append(own.Warnings, missingAttachments(own)...)

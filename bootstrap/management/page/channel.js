@@ -5,7 +5,7 @@ import { hiddenField } from './messages.js';
 import { link } from './route.js';
 
 // filteredViews are those that have the filter.
-export const filteredViews = new Set(['', 'failed', 'inflight', 'history']);
+export const filteredViews = new Set(['', 'failed', 'inflight', 'history', 'incidents']);
 
 // channelOf returns the channel that a route selects, or ''.
 export const channelOf = ({ view, parameters }) => (filteredViews.has(view) && parameters.channel) || '';

@@ -4,6 +4,7 @@ import { channelSection, mapOfChannel } from './channel.js';
 import { hasMessages, waitingCount } from './cluster.js';
 import { heading, paragraph, section } from './elements.js';
 import { causesTable } from './failed.js';
+import { incidentsSection, loadIncidents } from './incidents.js';
 import { mapSection } from './map.js';
 import { nodesSection } from './nodes.js';
 import { queuesSection } from './queues.js';
@@ -22,15 +23,17 @@ const shownTakeovers = 3;
 const settle = (request) => request.then((value) => ({ value }), (error) => ({ fault: error.message }));
 
 async function load({ cluster, channel }) {
+  const incidents = settle(loadIncidents({ channel }));
   const [measures, map, failed, takeovers] = await Promise.all([loadMeasures(cluster), hasMessages(cluster.own) && settle(get('map')),
     hasMessages(cluster.own) && (waitingCount(cluster) > 0 || !cluster.leader) && settle(get('failed', { of: 'cluster', channel })), !cluster.own.alone && settle(loadTakeovers())]);
-  return { measures, map, failed, takeovers };
+  return { measures, map, failed, takeovers, incidents: await incidents };
 }
 
-function draw(context, { measures = {}, map, failed, takeovers }) {
+function draw(context, { measures = {}, map, failed, takeovers, incidents }) {
   const list = failed && failed.value;
   const problem = (key, title, result) => result && result.fault && section(key, heading(title), paragraph('bad', result.fault));
   return [channelSection(context), verdictSection(context), problem('map', 'Map', map), mapSection(context, mapOfChannel(context, map?.value)),
+    incidentsSection(context, incidents),
     nodesSection(context), workflowsSection(context, measures, list ? list.causes : []), queuesSection(context), sharesSection(context),
     problem('causes', 'Failed messages', failed),
     list && list.causes.length > 0 && section('causes', heading('Failed messages by cause', link('failed', { channel: context.channel }, `Show all ${number(context.channel ? list.matched : list.total)}`)), causesTable(context, list, shownCauses)),

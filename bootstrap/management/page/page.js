@@ -8,6 +8,7 @@ import { clusterOf, hasMessages, waitingCount } from './cluster.js';
 import { element, name, paragraph, section, styled, update } from './elements.js';
 import { failedView } from './failed.js';
 import { historyView } from './history.js';
+import { incidentsView } from './incidents.js';
 import { inflightView } from './inflight.js';
 import { overview } from './overview.js';
 import { releasesView } from './release.js';
@@ -22,7 +23,7 @@ const statusInterval = 2000; // milliseconds
 const listInterval = 6000; // lists cost the nodes more
 
 // A view has load(context), which fetches its data, and draw(context, data). The context has cluster, channel, at, operator and parameters.
-const views = new Map([['', overview], ['workflow', workflowView], ['releases', releasesView],
+const views = new Map([['', overview], ['workflow', workflowView], ['releases', releasesView], ['incidents', incidentsView],
   ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView], ['audit', auditView]]);
 
 let status = null; // of the last response: cluster, at, the channel that was asked for, and refusal if the node does not have it
@@ -55,6 +56,7 @@ function tabs(route) {
   const waiting = waitingCount(cluster);
   return element('nav', { id: 'tabs', 'aria-label': 'Views' }, element('div', { class: 'bar' }, tab('', 'Overview'),
     hasMessages(cluster.own) && [tab('failed', 'Failed', waiting > 0 && styled('count', waiting.toLocaleString('en'))), tab('inflight', 'In flight'), tab('history', 'History')],
+    tab('incidents', 'Incidents'),
     !cluster.own.alone && tab('takeovers', 'Takeovers'), isAdministrator() && tab('audit', 'Audit'), current !== '' && verdictBadge(cluster)));
 }
 

@@ -1,0 +1,79 @@
+package incident
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+)
+
+// maxText is the most bytes that are kept of a reason's text.
+const maxText = 600
+
+// Adapter is what the records need from the adapter file. The zero value has no workflows.
+type Adapter struct {
+	health.Owners
+	// Servers has the Alarm.Server of each step that uses one.
+	Servers map[StepID]string
+}
+
+// StepID names a consumer, a service or a producer.
+type StepID struct{ Workflow, Step string }
+
+// Describe returns the reasons of a verdict as alarms that begin at their Since, by their keys. The verdict comes from Onsets.Date.
+func (adapter *Adapter) Describe(v *health.Verdict) map[string]Alarm {
+	steps := map[string][]health.Step{}
+	for i := range v.Workflows {
+		steps[v.Workflows[i].ID] = v.Workflows[i].Steps
+	}
+	alarms := map[string]Alarm{}
+	for _, r := range slices.Backward(v.Reasons) { // of several with one key, the worst remains
+		a := Alarm{Code: r.Code, Workflow: r.Workflow, Step: r.Step, Node: r.Node, Level: r.Level, Count: r.Count, Text: bounded(r.Text), Start: At(r.Since)}
+		a.Channel, a.OfCluster = adapter.Of(r.Workflow, r.Step)
+		if notify.IsSymptom(r) || r.Code == health.FailedMessages {
+			step := failingStep(r, steps[r.Workflow])
+			a.Server, a.Cause = adapter.Servers[StepID{r.Workflow, step.ID}], step.Cause
+		}
+		alarms[r.Key()] = a
+	}
+	return alarms
+}
+
+// failingStep returns the step that a reason names or, if it names none, the last one with errors. It has a Cause only if it fails now.
+func failingStep(r health.Reason, steps []health.Step) health.Step {
+	named, _, _ := strings.Cut(r.Step, "#") // a step with several HTTP clients has a connection test for each
+	for _, s := range slices.Backward(steps) {
+		fails := s.ErrorsPerSecond > 0 || s.Disconnected > 0
+		isNamed := named == s.ID || strings.HasPrefix(named, s.ID+".") // or one of its branches is
+		switch {
+		case fails && (isNamed || named == ""):
+			return s
+		case isNamed:
+			return health.Step{ID: s.ID}
+		}
+	}
+	return health.Step{ID: named}
+}
+
+func bounded(text string) string {
+	if len(text) > maxText {
+		text = text[:maxText] + "…"
+	}
+	return strings.ToValidUTF8(text, "")
+}
+
+// update takes over what a current description adds to a record, and reports whether that is worth a write.
+func (a *Alarm) update(current *Alarm) (important bool) {
+	important = current.Level > a.Level || a.Cause == "" && current.Cause != "" || a.Server == "" && current.Server != ""
+	if current.Level > a.Level || current.Level == a.Level && current.Count >= a.Count {
+		a.Level, a.Count, a.Text, a.Step = current.Level, current.Count, current.Text, current.Step
+	}
+	if current.Cause != "" {
+		a.Cause = current.Cause
+	}
+	if current.Server != "" && (a.Server == "" || current.Cause != "") {
+		a.Server = current.Server
+	}
+	return important
+}

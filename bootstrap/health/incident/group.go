@@ -1,0 +1,158 @@
+package incident
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+)
+
+const (
+	// longestGap is the longest time between two alarms of one incident.
+	longestGap = time.Minute
+	// margin tells a chronic alarm, which began earlier and ends later by more than this, from an incident in the middle of it.
+	margin = 15 * time.Minute
+)
+
+// Incident is one fault, with all alarms that it has raised.
+type Incident struct {
+	// Start is that of the first alarm, and End that of the last. While the incident is Open, End is the present.
+	Start, End Instant
+	Open       bool
+	// Level is the highest of the alarms.
+	Level health.Level
+	// Alarms has at least one. The first explains the incident best.
+	Alarms []Alarm
+}
+
+// Workflows returns the sorted workflows that the alarms are about.
+func (i *Incident) Workflows() []string {
+	return i.distinct(func(a *Alarm) string { return a.Workflow })
+}
+
+// Nodes returns the sorted nodes that the alarms are about.
+func (i *Incident) Nodes() []string { return i.distinct(func(a *Alarm) string { return a.Node }) }
+
+func (i *Incident) distinct(field func(*Alarm) string) (values []string) {
+	for k := range i.Alarms {
+		if value := field(&i.Alarms[k]); value != "" {
+			values = append(values, value)
+		}
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// Query selects incidents.
+type Query struct {
+	// Since leaves out the incidents that ended before it.
+	Since time.Time
+	// Channel, unless it is empty, leaves out the alarms of other channels, so that no incident names their workflows.
+	Channel string
+}
+
+// Select returns the incidents of a query. Open alarms get their text from current, which is the result of Adapter.Describe.
+func (s Snapshot) Select(q Query, current map[string]Alarm, now time.Time) []Incident {
+	var alarms []Alarm
+	for _, a := range s.Alarms {
+		if q.Channel != "" && !a.OfCluster && a.Channel != q.Channel {
+			continue
+		}
+		if latest, lasts := current[a.id().key]; lasts && !a.Ended {
+			a.update(&latest)
+		}
+		alarms = append(alarms, a)
+	}
+	return slices.DeleteFunc(Group(alarms, now), func(i Incident) bool { return !i.Open && i.End < At(q.Since) })
+}
+
+// subject is what the alarms of one incident have in common, besides their time.
+type subject struct{ kind, name, step, node string }
+
+// roleCodes are those that the loss of a node can cause.
+var roleCodes = slices.Concat(passing, []string{health.NodeMissing})
+
+// subjectsOf returns the server or node that an alarm blames, if it knows one, and what is affected.
+func subjectsOf(a *Alarm) (blamed *subject, affected subject) {
+	switch {
+	case slices.Contains(roleCodes, a.Code):
+		affected = subject{kind: "roles"}
+	case notify.IsSymptom(a.Reason()):
+		affected = subject{kind: "outage", name: a.Workflow}
+	case a.Workflow != "" || a.Step != "":
+		affected = subject{kind: a.Code, name: a.Workflow, step: a.Step}
+	default:
+		affected = subject{kind: a.Code, node: a.Node}
+	}
+	switch {
+	case a.Code == health.NodeMissing:
+		blamed = &subject{kind: "node", node: a.Node}
+	case a.Server != "": // failed messages outlast the outage, and so are another incident
+		blamed = &subject{kind: "server " + affected.kind, name: a.Server}
+	}
+	return blamed, affected
+}
+
+// Group returns the incidents of some alarms, the latest start first. Alarms at the same time are one incident if they blame the same
+// server or node. An alarm that blames none joins an incident that affects the same, so a workflow never joins two dead servers.
+func Group(alarms []Alarm, now time.Time) []Incident {
+	var all []*Incident
+	bySubject := map[subject][]*Incident{}
+	join := func(a *Alarm, under subject) *Incident {
+		part := Incident{Start: a.Start, End: a.Seen, Open: !a.Ended, Level: a.Level, Alarms: []Alarm{*a}}
+		if part.Open {
+			part.End = max(a.Seen, At(now))
+		}
+		for _, i := range slices.Backward(bySubject[under]) {
+			if i.coincides(&part) {
+				i.Start, i.End, i.Open, i.Level = min(i.Start, part.Start), max(i.End, part.End), i.Open || part.Open, max(i.Level, part.Level)
+				i.Alarms = append(i.Alarms, *a)
+				return i
+			}
+		}
+		all, bySubject[under] = append(all, &part), append(bySubject[under], &part)
+		return &part
+	}
+	alarms = slices.Clone(alarms)
+	slices.SortStableFunc(alarms, func(a, b Alarm) int { return cmp.Compare(a.Start, b.Start) })
+	for k := range alarms {
+		if blamed, affected := subjectsOf(&alarms[k]); blamed != nil {
+			bySubject[affected] = append(bySubject[affected], join(&alarms[k], *blamed))
+		}
+	}
+	for k := range alarms {
+		if blamed, affected := subjectsOf(&alarms[k]); blamed == nil {
+			join(&alarms[k], affected)
+		}
+	}
+	incidents := make([]Incident, len(all))
+	for k, i := range all {
+		slices.SortStableFunc(i.Alarms, func(a, b Alarm) int { return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(a.Start, b.Start)) })
+		incidents[k] = *i
+	}
+	slices.SortStableFunc(incidents, func(a, b Incident) int { return cmp.Compare(b.Start, a.Start) })
+	return incidents
+}
+
+func (i *Incident) coincides(other *Incident) bool {
+	overlaps := i.Start.Sub(other.End) <= longestGap && other.Start.Sub(i.End) <= longestGap
+	return overlaps && !i.surrounds(other) && !other.surrounds(i)
+}
+
+func (i *Incident) surrounds(other *Incident) bool {
+	return other.Start.Sub(i.Start) > margin && i.End.Sub(other.End) > margin
+}
+
+// rank is higher for an alarm that explains more: a missing node, then the worst level, then a known cause.
+func (a *Alarm) rank() int {
+	rank := 2 * int(a.Level)
+	if a.Cause != "" {
+		rank++
+	}
+	if a.Code == health.NodeMissing {
+		rank += 10
+	}
+	return rank
+}

@@ -1,0 +1,215 @@
+package incident
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+)
+
+const (
+	// Grace is how long a passing reason must have lasted to be recorded. Its times add up unless it is absent for graceMemory.
+	Grace       = 10 * time.Second
+	graceMemory = time.Minute
+	// confirmEvery is how often the Seen of open alarms is renewed. All are renewed together, so that they cost one write.
+	confirmEvery = 5 * time.Minute
+	// longestDoubt is how long an alarm that another node has opened stays open without evidence for or against it.
+	longestDoubt = 2 * time.Minute
+)
+
+// passing are the codes that an orderly start or handover causes for a moment.
+var passing = []string{health.NoMaster, health.NotWorking, health.NoStandby, health.NoFailover, health.CannotLead}
+
+// Scope is the part of its verdict that a node records.
+type Scope uint8
+
+// The scopes.
+const (
+	// Nothing is the scope of a worker.
+	Nothing Scope = iota
+	// Vacancies is the scope of a standby that follows a master: it ends the no-master that it has recorded.
+	Vacancies
+	// OwnNode is the scope of a node that has no report from a working master, and may be the one that is cut off. It records no-master,
+	// and the reasons about itself.
+	OwnNode
+	// Cluster is the scope of the master, and of a standby whose master runs a version that records nothing.
+	Cluster
+)
+
+// ScopeOf returns the scope of the node that made a report and reached a verdict.
+func ScopeOf(own *health.Report, v *health.Verdict, masterRecords bool) Scope {
+	view := own.View
+	switch {
+	case view.Worker:
+		return Nothing
+	case view.Master == "", view.Lapsed, view.Excluded != "", v.Partial:
+		return OwnNode
+	case view.Master == own.Node, !masterRecords:
+		return Cluster
+	}
+	return Vacancies
+}
+
+// Input is a periodic verdict.
+type Input struct {
+	Now   time.Time
+	Scope Scope
+	// Starting is set while the node has run for less than Grace. Every reason that is about no workflow is then a passing one.
+	Starting bool
+	// Current is the result of Adapter.Describe.
+	Current map[string]Alarm
+	// Cleared is health.Observations.Cleared.
+	Cleared func(former health.Reason) bool
+}
+
+// Recorder writes the verdicts of one node into its Log.
+type Recorder struct {
+	node string
+	log  *Log
+	// sightings has the reasons in scope that the last verdict had, and the passing ones of the last graceMemory.
+	sightings map[string]*sighting
+	// absent has, for each open alarm that this node has not had in a verdict, since when it has looked for it.
+	absent map[id]Instant
+}
+
+// sighting is a reason in the verdicts of this node.
+type sighting struct {
+	// alarm accumulates the descriptions, so that a text that changes with the time does not change the log.
+	alarm Alarm
+	// since and last are the first and the last verdict of an uninterrupted series. present is set while that series lasts.
+	since, last Instant
+	present     bool
+	// earlier is the length of the previous series that were too short to be recorded.
+	earlier  time.Duration
+	recorded bool
+}
+
+// NewRecorder returns the recorder of a node.
+func NewRecorder(node string, log *Log) *Recorder {
+	return &Recorder{node: node, log: log, sightings: map[string]*sighting{}}
+}
+
+// Step opens, confirms and ends alarms.
+func (r *Recorder) Step(in Input) {
+	now, open := At(in.Now), r.log.openByKey()
+	lastEnded := sync.OnceValue(r.log.lastEndedByKey)
+	for key, current := range in.Current {
+		if !r.covers(in.Scope, &current) {
+			continue
+		}
+		s := r.sight(key, &current, now)
+		isPassing := slices.Contains(passing, current.Code) || in.Starting && current.Workflow == ""
+		switch {
+		case len(open[key]) > 0:
+			r.confirm(open[key], s, now)
+		case s.recorded, !isPassing, s.earlier+now.Sub(s.since) >= Grace:
+			r.raise(lastEnded()[key], s, now)
+		}
+		delete(open, key)
+	}
+	r.endAbsent(open, in)
+	maps.DeleteFunc(r.sightings, func(key string, s *sighting) bool {
+		_, isCurrent := in.Current[key]
+		s.present = isCurrent
+		return !r.covers(in.Scope, &s.alarm) || !isCurrent && (s.recorded || now.Sub(s.last) > graceMemory)
+	})
+	r.log.Trim(MaxEnded)
+}
+
+func (r *Recorder) covers(scope Scope, a *Alarm) bool {
+	switch scope {
+	case Cluster:
+		return true
+	case OwnNode:
+		return a.Code == health.NoMaster || a.Node == r.node
+	case Vacancies:
+		return a.Code == health.NoMaster
+	case Nothing:
+	}
+	return false
+}
+
+func (r *Recorder) sight(key string, current *Alarm, now Instant) *sighting {
+	s := r.sightings[key]
+	switch {
+	case s == nil:
+		s = &sighting{alarm: *current, since: now}
+		r.sightings[key] = s
+	case !s.present:
+		s.earlier += s.last.Sub(s.since)
+		s.since = now
+	}
+	s.alarm.update(current)
+	s.last = now
+	return s
+}
+
+// raise records a reason that has no open alarm. last is the one that ended last, or the zero value.
+func (r *Recorder) raise(last Alarm, s *sighting, now Instant) {
+	a, start := last, min(s.alarm.Start, now)
+	switch {
+	case !last.Ended || start.Sub(last.Seen) > FlapWindow:
+		a = s.alarm
+		a.Start, a.Raised, a.Times = start, start, 1
+	case !s.recorded: // otherwise another node has ended the alarm, although it has lasted on this one
+		a.Raised = max(start, last.Seen)
+		a.Times++
+	}
+	a.update(&s.alarm)
+	a.Ended, s.recorded = false, true
+	r.write(a, now)
+}
+
+func (r *Recorder) confirm(open []Alarm, s *sighting, now Instant) {
+	s.recorded = true
+	period := At(now.Time().Truncate(confirmEvery))
+	for _, a := range open {
+		if a.update(&s.alarm) || a.Seen < period {
+			r.write(a, now)
+		}
+	}
+}
+
+// endAbsent ends the open alarms that the verdict lacks.
+func (r *Recorder) endAbsent(open map[string][]Alarm, in Input) {
+	now, before := At(in.Now), r.absent
+	r.absent = map[id]Instant{}
+	for key, alarms := range open {
+		s := r.sightings[key]
+		for _, a := range alarms {
+			switch {
+			case !r.covers(in.Scope, &a):
+			case s != nil && s.recorded:
+				a.update(&s.alarm)
+				r.end(a, now)
+			case in.Scope == Cluster || a.By == r.node:
+				since, known := before[a.id()]
+				if !known {
+					since = now
+				}
+				r.absent[a.id()] = since
+				// A new master has not yet measured that a workflow is still stalled.
+				if doubt := now.Sub(since); doubt >= longestDoubt || doubt >= Grace && in.Cleared(a.Reason()) {
+					r.end(a, since)
+				}
+			}
+		}
+	}
+}
+
+// end ends an alarm that was found to be absent at some time. If no node has watched it before that, it ends when it was last seen.
+func (r *Recorder) end(a Alarm, absent Instant) {
+	if absent.Sub(a.Seen) > 2*confirmEvery {
+		absent = a.Seen
+	}
+	a.Ended = true
+	r.write(a, absent)
+}
+
+// write stores the next version of a record, also if the clock of this node is behind.
+func (r *Recorder) write(a Alarm, at Instant) {
+	a.Seen, a.By = max(at, a.Seen+1, a.Raised, r.log.horizon()+1), r.node
+	r.log.put(&a)
+}
