@@ -47,6 +47,7 @@ func serveFailed(c changes) {
 			{Name: "cause", Meaning: "The id of a cause"},
 			{Name: "match", Meaning: "A text to search for"},
 			{Name: "words", Meaning: "Lets match find words of a business key, and not only its whole value", Type: "boolean"},
+			{Name: "previews", Meaning: "Adds what a retry of each message would do; the page may then be shorter than the limit", Type: "boolean"},
 			{Name: "page", Meaning: "Where to continue, from the previous response"},
 			messagesOfChannel, workflowParameter, sinceParameter, untilParameter, limitParameter,
 		},
@@ -70,6 +71,7 @@ func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
 	request := &controlv1.ListFailedRequest{OfMaster: true, Most: mostFailed, WithKeys: true}
 	texts := map[string]*string{"workflow": &request.Workflow, "cause": &request.Cause, "match": &request.Match, "page": &request.Page}
 	times := map[string]*int64{"since": &request.SinceUnixNano, "until": &request.UntilUnixNano}
+	flags := map[string]*bool{"words": &request.Words, "previews": &request.WithPreviews}
 	for name, values := range query {
 		switch value := values[0]; {
 		case len(values) > 1:
@@ -81,9 +83,9 @@ func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
 			if *times[name], err = ParseMoment(value, time.Now()); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
-		case name == "words":
-			if request.Words, err = strconv.ParseBool(value); err != nil {
-				return nil, fmt.Errorf("words is %q; want true or false", value)
+		case flags[name] != nil:
+			if *flags[name], err = strconv.ParseBool(value); err != nil {
+				return nil, fmt.Errorf("%s is %q; want true or false", name, value)
 			}
 		case name == "limit":
 			limit, err := strconv.ParseUint(value, 10, 32)
@@ -92,7 +94,7 @@ func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
 			}
 			request.Most = uint32(limit)
 		default:
-			return nil, fmt.Errorf("%q is not a parameter; want channel, workflow, cause, match, words, since, until, limit or page", name)
+			return nil, fmt.Errorf("%q is not a parameter; want channel, workflow, cause, match, words, previews, since, until, limit or page", name)
 		}
 	}
 	return request, nil

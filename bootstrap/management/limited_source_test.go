@@ -94,7 +94,8 @@ func (*talkative) Profile(context.Context, *controlv1.ProfileRequest) (*controlv
 func (*talkative) ShowMap(context.Context, *controlv1.ShowMapRequest) (*controlv1.ShowMapResponse, error) {
 	return &controlv1.ShowMapResponse{
 		Parts: []*controlv1.MapPart{
-			{Kind: PartSource, Name: "«address»"}, {Kind: PartWorkflow, Name: "w"}, {Kind: PartReceiver, Name: "«address»"},
+			{Kind: PartSource, Name: "«address»", Label: "«address»"}, {Kind: PartWorkflow, Name: "w"},
+			{Kind: PartReceiver, Name: "«address»", Label: "«address»", Server: "«address»"},
 			{Kind: PartQueue, Name: "q"}, {Kind: PartWorkflow, Name: "other"},
 		},
 		Links: []*controlv1.MapLink{{From: 0, To: 1}, {From: 1, To: 2}, {From: 1, To: 3}, {From: 3, To: 4}},

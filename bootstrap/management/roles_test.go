@@ -62,7 +62,7 @@ func (guarded) SearchInflight(context.Context, *controlv1.SearchInflightRequest)
 }
 
 func (guarded) ShowMap(context.Context, *controlv1.ShowMapRequest) (*controlv1.ShowMapResponse, error) {
-	return &controlv1.ShowMapResponse{Parts: []*controlv1.MapPart{{Kind: PartSource, Name: "/4711"}, {Kind: PartReceiver, Name: "/4711"}}}, nil
+	return &controlv1.ShowMapResponse{Parts: []*controlv1.MapPart{{Kind: PartSource, Name: "/4711", Label: "/4711"}, {Kind: PartReceiver, Server: "/4711"}}}, nil
 }
 
 func (guarded) SearchHistory(context.Context, *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {

@@ -42,7 +42,7 @@ func withholdAddresses(client rights, m *controlv1.ShowMapResponse) {
 	}
 	for i, part := range m.GetParts() {
 		if !linked[uint32(i)] && part.Kind != PartWorkflow && part.Kind != PartQueue {
-			part.Name = ""
+			part.Name, part.Label, part.Server = "", "", ""
 		}
 	}
 }

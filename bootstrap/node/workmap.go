@@ -14,7 +14,7 @@ import (
 )
 
 // mapKey identifies a part of the map. owner is the workflow of a part that no other workflow shares.
-type mapKey struct{ kind, typ, name, owner string }
+type mapKey struct{ kind, typ, name, label, server, owner string }
 
 // mapBuilder makes the map of the work.
 type mapBuilder struct {
@@ -47,19 +47,22 @@ func mapOf(cfg *spec.Config, factory *components.Factory) *controlv1.ShowMapResp
 }
 
 func (b mapBuilder) place(kind string, p components.Place, workflow string) uint32 {
-	switch {
-	case p.IsQueue:
+	if p.IsQueue {
 		return b.part(mapKey{kind: management.PartQueue, name: p.Name})
-	case kind == management.PartReceiver && p.Name != "":
-		return b.part(mapKey{kind: kind, typ: p.Type, name: p.Name})
 	}
-	return b.part(mapKey{kind, p.Type, p.Name, workflow})
+	key := mapKey{kind: kind, typ: p.Type, name: p.Name, label: p.Label, server: p.Server}
+	if kind != management.PartReceiver || p.Name == "" {
+		key.owner = workflow
+	}
+	return b.part(key)
 }
 
 func (b mapBuilder) part(key mapKey) uint32 {
 	if _, known := b.indexes[key]; !known {
 		b.indexes[key] = uint32(len(b.out.Parts))
-		b.out.Parts = append(b.out.Parts, &controlv1.MapPart{Kind: key.kind, Type: control.Text(key.typ), Name: control.Text(key.name)})
+		b.out.Parts = append(b.out.Parts, &controlv1.MapPart{
+			Kind: key.kind, Type: control.Text(key.typ), Name: control.Text(key.name), Label: control.Text(key.label), Server: control.Text(key.server),
+		})
 	}
 	return b.indexes[key]
 }

@@ -109,7 +109,10 @@ func (s *failedHandler) listFailed(ctx context.Context, request *controlv1.ListF
 		p.Error, p.Folder = redact.Shorten(p.Error, maxListedError), folder
 		out.Messages = append(out.Messages, p)
 	}
-	s.records.addOutdated(ctx, out.Messages[max(0, len(page)-maxWithKeys):]...)
+	if request.WithPreviews {
+		s.addPreviews(ctx, out, page)
+	}
+	s.records.addOutdated(ctx, out.Messages[max(0, len(out.Messages)-maxWithKeys):]...)
 	if unreadable != nil {
 		out.Faults = strings.Split(unreadable.Error(), "\n")
 	}

@@ -64,12 +64,13 @@ func (s *failedHandler) checkOutdated(ctx context.Context, request *controlv1.Re
 	return nil
 }
 
-// retryCurrent is retryFailedBatch without the outdated messages, which get their refusals as results.
+// retryCurrent is retryFailedBatch without the messages of leftOut, which get their refusals as results.
 func (s *failedHandler) retryCurrent(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
-	if _, err := s.workingAdapter(); err != nil {
+	a, err := s.workingAdapter()
+	if err != nil {
 		return nil, err
 	}
-	refusals, current := s.unconfirmed(ctx, request.MessageIds...), proto.CloneOf(request)
+	refusals, current := s.leftOut(ctx, a, request), proto.CloneOf(request)
 	current.MessageIds = slices.DeleteFunc(current.MessageIds, func(id string) bool { return refusals[id] != "" })
 	var retried []*controlv1.RetryFailedResult
 	if len(current.MessageIds) > 0 {
@@ -83,7 +84,7 @@ func (s *failedHandler) retryCurrent(ctx context.Context, request *controlv1.Ret
 	for _, id := range request.MessageIds {
 		switch {
 		case refusals[id] != "":
-			out.Results = append(out.Results, &controlv1.RetryFailedResult{MessageId: id, Error: "left out, because " + refusals[id]})
+			out.Results = append(out.Results, &controlv1.RetryFailedResult{MessageId: id, Error: refusals[id]})
 		case len(retried) == 0:
 			return out, nil
 		default:

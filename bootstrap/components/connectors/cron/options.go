@@ -15,7 +15,7 @@ func Components() []component.Definition {
 
 func declare(options *component.Config, env component.Env) component.Declaration {
 	return component.Declaration{
-		NoClaim: "each consumer has its own ticks", AvoidsDatabases: true,
+		NoClaim: "each consumer has its own ticks", AvoidsDatabases: true, Place: options.String("schedule"),
 		Origin:     component.OriginOf([]component.OriginField{{Label: "scheduled for ", Metadata: "cron_scheduled"}}),
 		Schedule:   func() component.Schedule { return readConfig(options, env).Schedule },
 		MakeSample: func() *component.Message { return NewConsumer(readConfig(options, env)).NextTick() },

@@ -52,6 +52,6 @@ func readSample(s selection, file string, most int) (deliveries []*component.Del
 }
 
 // declareProducer declares no Receiver, because different addresses can lead to one mailbox.
-func declareProducer(*component.Config, component.Env) component.Declaration {
-	return component.Declaration{AvoidsDatabases: true}
+func declareProducer(options *component.Config, _ component.Env) component.Declaration {
+	return component.Declaration{AvoidsDatabases: true, Place: options.String("to")}
 }

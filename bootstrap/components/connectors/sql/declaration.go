@@ -46,10 +46,28 @@ func declareService(options *component.Config, env component.Env) component.Decl
 func declareProducer(options *component.Config, env component.Env) component.Declaration {
 	declared := declareStatement(options, env)
 	declared.Receiver = &component.Receiver{Kind: "sql", Places: func(ctx context.Context) []string { return related(ctx, env.Adapter, env.Path) }}
+	declared.Place = writtenTables(declared.Statement)
 	if !options.Bool("own-tables") {
 		declared.Notes = []string{noteOnUntracked}
 	}
 	return declared
+}
+
+var (
+	literalOrComment = regexp.MustCompile(`(?s)'[^']*'|--[^\n]*|/\*.*?\*/`)
+	writtenTable     = regexp.MustCompile(`(?i)(?:^|[;()])\s*(?:(?:insert|replace|merge)\s+(?:ignore\s+)?into|update|delete\s+from|call)\s+(?:only\s+)?([^\s();]+)`)
+	nameQuotes       = strings.NewReplacer(`"`, "", "`", "")
+)
+
+// writtenTables lists the tables that statements change, and the procedures that they call. It is for people, and may miss some.
+func writtenTables(statements string) string {
+	var names []string
+	for _, match := range writtenTable.FindAllStringSubmatch(literalOrComment.ReplaceAllString(statements, " "), -1) {
+		if name := nameQuotes.Replace(match[1]); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 const noteOnUntracked = "with own-tables: false it cannot remove duplicates or fence: after a takeover or a lost response a message may be written twice, " +

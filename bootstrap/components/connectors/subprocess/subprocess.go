@@ -24,8 +24,8 @@ func Consumer() component.Definition {
 		codecOption("codec", "What separates the messages."),
 		component.Option{Name: "restart_on_exit", Type: component.TypeBool, Default: "false", Doc: "Start the program again when it exits."},
 		maxBufferOption("The longest line in bytes. A longer one is logged as an error, and stops the program."),
-	), newConsumer).Declaring(func(*component.Config, component.Env) component.Declaration {
-		return component.Declaration{NoClaim: "each consumer runs its own program"}
+	), newConsumer).Declaring(func(options *component.Config, _ component.Env) component.Declaration {
+		return component.Declaration{NoClaim: "each consumer runs its own program", Place: options.String("name")}
 	})
 }
 
@@ -47,7 +47,9 @@ func Service() component.Definition {
 func Producer() component.Definition {
 	return component.DefineProducer(spec("Writes each part as a line to the standard input of a program that keeps running.",
 		codecOption("codec", "What separates the messages."),
-	), newProducer)
+	), newProducer).Declaring(func(options *component.Config, _ component.Env) component.Declaration {
+		return component.Declaration{Place: options.String("name")}
+	})
 }
 
 // Needs returns the program of any of the three.
