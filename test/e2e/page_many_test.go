@@ -35,6 +35,7 @@ func TestPageWithManyWorkflows(t *testing.T) {
 	browser.open(logged(t, standby, "page", "probes are answered"))
 	browser.sees("[data-key=work] h2", "5 workflows")
 	browser.sees(".part.bad[data-kind=receiver]", "to http")
+	browser.presses("[data-key=map] .heading a[href$='map=all']")
 	browser.sees(".part.plain[data-kind=receiver] .numbers", "0")
 	browser.presses("[data-key=work] a[href$='id=orders']")
 	browser.sees(".step.bad", "producer")

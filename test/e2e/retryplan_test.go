@@ -40,6 +40,7 @@ type payments struct {
 	cluster *cluster.Cluster
 	node    *cluster.Node
 	lenient atomic.Bool
+	hangsUp atomic.Bool // the bank closes the connection without a response
 
 	mu           sync.Mutex
 	rate         int
@@ -76,6 +77,8 @@ func (p *payments) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.rate++
 		fmt.Fprint(w, p.rate)
 		return
+	case r.URL.Path == "/bank" && p.hangsUp.Load():
+		panic(http.ErrAbortHandler)
 	case r.URL.Path == "/bank" && bytes.Contains(body, []byte("9999")) && !p.lenient.Load():
 		w.WriteHeader(http.StatusUnprocessableEntity)
 	case !slices.Contains(p.keys, key):
@@ -195,6 +198,45 @@ func TestRetryDialog(t *testing.T) {
 	browser.presses("dialog button.main")
 	browser.sees("dialog .good", "done")
 	p.expect(`/bank {"amount":99,"rate":1}`)
+}
+
+func TestRetryAllDoesOnlyWhatItShows(t *testing.T) {
+	t.Parallel()
+	browser := newBrowser(t)
+	p := startPayments(t, paymentFiles+"\n          retry: {max: 0}")
+	for _, file := range []string{"a.json", "b.json", "c.json"} {
+		if err := p.cluster.Feed(file, []byte(`{"amount":9999}`)); err != nil {
+			t.Fatal(err)
+		}
+		awaitOutcome(t, p.node, "failed", file)
+	}
+	p.expect(`/ledger {"amount":9999,"rate":1}`, `/ledger {"amount":9999,"rate":2}`, `/ledger {"amount":9999,"rate":3}`)
+	browser.open(logged(t, p.node, "page", "probes are answered") + "#/failed")
+	browser.presses("[data-do=login]")
+	browser.types("input[name=token]", operatorToken+"\r")
+	browser.sees("[data-do=retry-all].main", "Retry 3 messages")
+	browser.lacks("dialog[open]")
+	failed := askJSON(t, p.node, &controlv1.ListFailedResponse{}, "failed", "list").Messages
+	if err := os.WriteFile(filepath.Join(failed[0].Folder, "payload.blob"), []byte(`{"amount":99}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	browser.presses("[data-do=retry-all].main")
+	browser.sees("dialog h2", "Retry 2 messages?")
+	browser.sees("dialog [data-key=left-out]", "before it was edited")
+	browser.sees("dialog .plan h3", "2 messages of payments")
+	browser.sees("dialog .plan tbody tr", "stays")
+	browser.fits()
+
+	// After the plan was shown, another operator's retry leaves it open whether the bank has the second payment.
+	p.hangsUp.Store(true)
+	p.run("failed retry "+failed[1].MessageId, false, "failed again")
+	p.hangsUp.Store(false)
+	p.lenient.Store(true)
+	browser.presses("dialog button.main")
+	browser.sees("dialog .bad", "1 of 2 messages done")
+	browser.sees("dialog", "no longer do what was shown")
+	p.expect(`/bank {"amount":9999,"rate":3}`)
 }
 
 // The bank never gets a payment that was dropped, so its sender must not get a success.

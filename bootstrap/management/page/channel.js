@@ -1,4 +1,4 @@
-// The filter for one channel. The node filters the status and the messages; the map is filtered here.
+// The filter for one channel. The node filters the status and the messages; the map follows the status.
 import { isAdministrator } from './account.js';
 import { action, element, field, heading, name, section, select } from './elements.js';
 import { hiddenField } from './messages.js';
@@ -24,23 +24,15 @@ export function channelField({ cluster, channel }) {
 // channelHeading names the selected channel above a view.
 export const channelHeading = ({ channel }, view, buttons) => Boolean(channel) && section('channel', heading(['Channel ', name(channel)], buttons, allChannelsLink(view)));
 
-// channelSection is the filter of the overview.
+// channelSection names the selected channel above the overview.
 export function channelSection(context) {
   const { cluster, channel } = context;
-  if (channel) {
-    const buttons = isAdministrator() && cluster.leader && [action('Stop all …', 'stop-channel', { channel }), action('Start all …', 'start-channel', { channel })];
-    return channelHeading(context, '', buttons);
-  }
-  const choice = channelField(context);
-  return choice && element('form', { class: 'filters', 'data-route': '', 'data-key': 'channels' }, choice, element('button', null, 'Filter'));
+  const buttons = isAdministrator() && cluster.leader && [action('Stop all …', 'stop-channel', { channel }), action('Start all …', 'start-channel', { channel })];
+  return channelHeading(context, '', buttons);
 }
 
-// mapOfChannel keeps the workflows of the channel, and what they are linked to.
-export function mapOfChannel({ cluster, channel }, map) {
-  if (!channel || !map) return map;
-  const ids = new Set(workflowsOf(cluster).map((w) => w.id));
-  const isOwn = (index) => map.parts[index].kind === 'workflow' && ids.has(map.parts[index].name);
-  const links = map.links.filter((l) => isOwn(l.from) || isOwn(l.to));
-  const kept = [...map.parts.keys()].filter((index) => isOwn(index) || links.some((l) => l.from === index || l.to === index));
-  return { parts: kept.map((index) => map.parts[index]), links: links.map((l) => ({ ...l, from: kept.indexOf(l.from), to: kept.indexOf(l.to) })) };
+// channelFilter is the filter of the overview.
+export function channelFilter(context) {
+  const choice = !context.channel && channelField(context);
+  return choice && element('form', { class: 'filters', 'data-route': '', 'data-key': 'channels' }, choice, element('button', null, 'Filter'));
 }

@@ -1,7 +1,7 @@
 // What the console shows about the order of messages with the same key.
 import { get } from './api.js';
 import { badge, element, paragraph } from './elements.js';
-import { count, messageID, number, plural } from './text.js';
+import { count, number, plural } from './text.js';
 
 // blocksBadge marks a failed message behind which others wait.
 export const blocksBadge = (m) => count(m.waitingBehind) > 0 && [' ', badge('warn', `blocks ${plural(m.waitingBehind, 'message')}`)];
@@ -19,18 +19,12 @@ export function turnTotals(w) {
   return parts;
 }
 
-const maxChecked = 20;
-
 // retryWarnings is filled when the node has searched for later messages with the same business key. The result of the retry repeats them.
-export function retryWarnings(id, title = 'Warning', alone = true) {
+export function retryWarnings(id) {
   const place = element('div', { role: 'status' });
   get('failed/show', { id }).then((r) => {
-    place.append(...(r.warnings || []).map((text) => paragraph('warn', `${title}: ${text}.`)));
-    if (alone && r.message.outdatedBy) place.append(outdatedChoice());
+    place.append(...(r.warnings || []).map((text) => paragraph('warn', `Warning: ${text}.`)));
+    if (r.message.outdatedBy) place.append(outdatedChoice());
   }, () => {});
   return place;
 }
-
-// bulkRetryWarnings is retryWarnings for several messages. Each costs a search of the history, so only the oldest are checked.
-export const bulkRetryWarnings = (ids) => [ids.slice(0, maxChecked).map((id) => retryWarnings(id, `Warning for ${messageID(id)}`, false)),
-  ids.length > maxChecked && paragraph('quiet', `Only the oldest ${maxChecked} are checked for later messages with the same business key.`)];

@@ -1,6 +1,6 @@
-// The first view: the verdict, the nodes, the workflows, and the beginning of the other views.
+// The first view: the verdict, the map, the nodes, the workflows, and the beginning of the other views.
 import { get } from './api.js';
-import { channelSection, mapOfChannel } from './channel.js';
+import { channelSection } from './channel.js';
 import { hasMessages, waitingCount } from './cluster.js';
 import { heading, paragraph, section } from './elements.js';
 import { causesTable } from './failed.js';
@@ -32,7 +32,7 @@ async function load({ cluster, channel }) {
 function draw(context, { measures = {}, map, failed, takeovers, incidents }) {
   const list = failed && failed.value;
   const problem = (key, title, result) => result && result.fault && section(key, heading(title), paragraph('bad', result.fault));
-  return [channelSection(context), verdictSection(context), problem('map', 'Map', map), mapSection(context, mapOfChannel(context, map?.value)),
+  return [channelSection(context), verdictSection(context), hasMessages(context.cluster.own) && mapSection(context, map),
     incidentsSection(context, incidents),
     nodesSection(context), workflowsSection(context, measures, list ? list.causes : []), queuesSection(context), sharesSection(context),
     problem('causes', 'Failed messages', failed),

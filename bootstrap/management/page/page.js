@@ -10,6 +10,7 @@ import { failedView } from './failed.js';
 import { historyView } from './history.js';
 import { incidentsView } from './incidents.js';
 import { inflightView } from './inflight.js';
+import { mapHasMoved } from './map.js';
 import { overview } from './overview.js';
 import { releasesView } from './release.js';
 import { address, currentRoute, followForms } from './route.js';
@@ -60,7 +61,7 @@ function tabs(route) {
     !cluster.own.alone && tab('takeovers', 'Takeovers'), isAdministrator() && tab('audit', 'Audit'), current !== '' && verdictBadge(cluster)));
 }
 
-function draw() {
+function drawOnce() {
   if (!status) return;
   const route = currentRoute();
   const view = viewOf(route);
@@ -75,6 +76,12 @@ function draw() {
   update(byId('view'), element('main', { id: 'view', tabindex: '-1' }, takeoverNotice(status.cluster), content,
     element('footer', { 'data-key': 'footer' }, 'Served by ', name(own.nodeId), `, version ${own.version}, up ${duration(millis(own.uptimeNanos))}. Updated at ${moment(status.at)}.`)));
   byId('cluster').textContent = visible(own.cluster);
+}
+
+// draw repeats itself if the map was planned for other room than it has got.
+function draw() {
+  drawOnce();
+  if (mapHasMoved()) drawOnce();
 }
 
 // load fetches the data of the current view.

@@ -17,7 +17,7 @@ const effectOf = (plan) => JSON.stringify([plan.step, plan.writes]);
 // offered returns the plans that would be accepted, without those that have the effect of an earlier one.
 const offered = (plans) => plans.filter((plan) => !plan.refusal).filter((plan, i, all) => all.findIndex((p) => effectOf(p) === effectOf(plan)) === i);
 
-const planView = (plan) => element('div', null,
+export const planView = (plan) => element('div', null,
   paragraph('', plan.step ? ['It begins after the service ', name(plan.step), '.'] : 'It begins at the start.'),
   plan.writes.length > 0 && table([['Write'], ['Effect'], ['Why']], plan.writes.map((w, i) => row(String(i), name(w.step), badge('', effects[w.effect]), w.reason))));
 

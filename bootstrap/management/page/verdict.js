@@ -72,6 +72,16 @@ function reasonItems(reasons, cluster) {
   });
 }
 
+// reasonList folds many reasons, so that the map stays on the first screen. The worst stays visible, and one that the map does not show.
+function reasonList(reasons, cluster) {
+  const list = element('ul', { class: 'reasons' }, reasonItems(reasons, cluster));
+  if (reasons.length <= (matchMedia('(max-width: 56rem)').matches ? 1 : 2)) return list;
+  const shown = new Set([reasons[0], reasons.find((r) => !r.workflow && r.level !== 'notice') || reasons[0]]);
+  return element('details', { class: 'folded', 'data-key': 'reasons' },
+    element('summary', null, [...shown].map((r) => styled('reason', badge(tones[r.level] || 'plain', r.level), ' ', r.text)),
+      styled('opener', `${reasons.length} reasons, and what to do`)), list);
+}
+
 // notes are what the nodes warn of. The verdict covers a pause and a lapsed lease, but not who paused, nor two masters.
 function notes(cluster) {
   const { own, said, masters } = cluster;
@@ -93,5 +103,5 @@ export function verdictSection({ cluster, at }) {
   const reasons = cluster.own.health ? [...cluster.own.health.reasons, ...cluster.own.health.notices.map((r) => ({ ...r, level: 'notice' }))] : [];
   return element('section', { 'data-key': 'verdict', class: `verdict ${tones[verdict]}` },
     element('div', { class: 'headline' }, element('h1', { 'aria-live': 'polite' }, labels[verdict]), element('p', { 'data-key': 'master' }, masterLine(cluster, at))),
-    reasons.length > 0 && element('ul', { class: 'reasons' }, reasonItems(reasons, cluster)), notes(cluster));
+    reasons.length > 0 && reasonList(reasons, cluster), notes(cluster));
 }
