@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/base64"
+	"encoding/hex"
 	"os"
 	"strings"
 	"testing"
@@ -209,4 +210,142 @@ func TestSavedTestLacksShortValuesWordsAndNumbers(t *testing.T) {
 	}
 	w.becomePipeline()
 	w.expect("test", exitOK, "order.try.yaml: 1 test")
+}
+
+// newVariablesBench has the workflow orders with one mapping, which writes only the messages that meet a condition.
+func newVariablesBench(t *testing.T, variables, mapping, condition, sample string) *workbench {
+	w := newDeveloperBench(t)
+	w.write("adapter.yaml", `adapter:
+  id: shop
+  compatibility: "0.8"
+  variables: [site.properties]
+  channels:
+    - workflows:
+        - id: orders
+          consumer: {fs: {directory: in}}
+          services: [{id: convert, mapping: '`+mapping+`'}]
+          producer:
+            switch:
+              cases:
+                - {check: '`+condition+`', output: {label: api, http: {url: 'http://shop.invalid/orders'}}}
+                - output: {label: rest, drop: {}}
+`)
+	w.write("site.properties", variables)
+	if err := os.Chmod("site.properties", 0o644); err != nil { // the values of a private file are hidden anyway
+		t.Fatal(err)
+	}
+	w.write("order.json", sample)
+	return w
+}
+
+func TestSavedTestReplacesValuesAndKeepsData(t *testing.T) {
+	for name, c := range map[string]struct {
+		variables, mapping, condition, sample string
+		lacks, has                            []string
+	}{
+		"inside a longer word or number": {
+			"TOWN=Rotterdam\nACCOUNT=4711\n", `root = this.merge({"own": this.ref.has_prefix("${ACCOUNT}"), "town": "${TOWN}"})`, "true",
+			`{"depot": "Rotterdamsouth", "ref": "4711002"}`, []string{"Rotterdam", "4711"}, []string{`"own":true`},
+		},
+		"a word of the workflow that the sample only carries": {
+			"TENANT=contoso\n", `root = this.merge({"tenant": "${TENANT}"})`, `this.to != "contoso"`,
+			`{"from": "contoso"}`, []string{"contoso"}, nil,
+		},
+		"a word of the workflow that decides the way": {
+			"TENANT=contoso\n", `root = this`, `this.from == "${TENANT}" && this.to != "contoso"`,
+			`{"from": "contoso"}`, []string{"contoso"}, []string{"step: producer.api"},
+		},
+		"short values": {
+			"ONE=1\nTHREE=3\nFLAG=true\nSTAGE=prod\nLIMIT=1000\n", `root = this.merge({"settings": [${ONE}, ${THREE}, ${FLAG}, "${STAGE}", ${LIMIT}]})`, "true",
+			`{"product": [1, 3, 1.3, 1000], "paid": true}`, []string{"STAGE: prod"}, []string{`{"product": [1, 3, 1.3, 1000], "paid": true}`},
+		},
+		"switches that decide the way": {
+			"ONE=1\nFLAG=true\n", `root = this`, `${FLAG} && this.count == ${ONE}`,
+			`{"count": 1, "paid": true}`, nil, []string{`{"count": 1, "paid": true}`, "step: producer.api"},
+		},
+		"a short number that is compared": {
+			"BRANCH=47\n", `root.own = this.branch == ${BRANCH}`, "true",
+			`{"branch": 47}`, []string{": 47", `"47"`}, []string{`"own":true`},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newVariablesBench(t, c.variables, c.mapping, c.condition, c.sample)
+			w.expect("try,orders,order.json,--save,order", exitOK)
+			w.expectSavedWithout("order", append(c.lacks, "needs")...)
+			saved := w.read("tests/order.try.yaml")
+			for _, want := range c.has {
+				if !strings.Contains(saved, want) {
+					t.Errorf("the test lacks %s", want)
+				}
+			}
+			w.becomePipeline()
+			w.expect("test", exitOK, "order.try.yaml: 1 test")
+		})
+	}
+}
+
+func TestSavedTestLacksAValueThatNamesMetadata(t *testing.T) {
+	w := newVariablesBench(t, "HEADER=X-Contoso-Id\n", `root.id = metadata("${HEADER}")`, `this.id == "a"`, `{}`)
+	w.expect("try,orders,order.json,--meta,X-Contoso-Id=a,--save,order", exitOK)
+	w.expectSavedWithout("order", "Contoso", "needs")
+	w.becomePipeline()
+	w.expect("test", exitOK, "order.try.yaml: 1 test")
+}
+
+func TestSavedTestLacksWhatIsComputedFromANeededVariable(t *testing.T) {
+	for name, computed := range map[string]string{
+		"base64":     `"${SITE}".encode("base64")`,
+		"in a URL":   `"${SITE}".escape_url_query()`,
+		"a login":    `"Basic " + "ann:${SITE}".encode("base64")`,
+		"lower case": `"${SITE}".lowercase()`,
+		"reversed":   `"${SITE}".reverse()`,
+		"compressed": `"${SITE}".compress("gzip").encode("hex")`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newVariablesBench(t, "SITE=DEN HAAG/2\n", "root.site = "+computed, `"${SITE}".length() == 10`, `{}`)
+			w.expect("try,orders,order.json,--save,order", exitOK, "the test needs SITE", "does not check what may reveal the value of a variable: the content of producer.api")
+			w.expectSavedWithout("order", "content_equals", "HAAG")
+			w.becomePipeline()
+			t.Setenv("SITE", "DEN HAAG/2")
+			w.expect("test", exitOK, "order.try.yaml: 1 test")
+		})
+	}
+}
+
+func TestSavedTestWithNeedsChecksWhatIsComputedFromTheSample(t *testing.T) {
+	const total = "root.total = this.price * 3"
+	for name, c := range map[string]struct{ variables, mapping, condition string }{
+		"a condition": {"SITE=DEN HAAG/2\n", total, `"${SITE}".length() == 10`},
+		"a file":      {"SITE=total.blobl\n", `from "${SITE}"`, "true"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newVariablesBench(t, c.variables, c.mapping, c.condition, `{"price": 14}`)
+			w.write("total.blobl", total)
+			w.expect("try,orders,order.json,--save,order", exitOK, "the test needs SITE")
+			if saved := w.read("tests/order.try.yaml"); !strings.Contains(saved, `{"total":42}`) || !strings.Contains(saved, "http://shop.invalid/orders") {
+				t.Error("the test does not check the request")
+			}
+			w.expect("test", exitOK, "order.try.yaml: 1 test")
+		})
+	}
+}
+
+func TestTestIsNotSavedIfAValueRemains(t *testing.T) {
+	const site = "Den Haag/2"
+	for name, c := range map[string]struct{ mapping, sample, flags, want string }{
+		"in a URL":  {"root = this", `{"link": "?site=Den+Haag%2F2"}`, "", "the sample, its metadata or a mock has the value of SITE"},
+		"in a mock": {"root = this", `{}`, `,--mock,convert=root = "` + hex.EncodeToString([]byte(site)) + `"`, "a mock has the value of SITE"},
+		"in a login": {
+			"root = this", `{}`, ",--meta,Authorization=Basic " + base64.StdEncoding.EncodeToString([]byte("ann:"+site)), "a mock has the value of SITE",
+		},
+		"decoded by a step": {"root = this.site.reverse()", `{"site": "2/gaaH neD"}`, "", "the content of producer.api has the value of SITE"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newVariablesBench(t, "SITE="+site+"\n", c.mapping, `"${SITE}" != ""`, c.sample)
+			w.expect("try,orders,order.json,--save,order"+c.flags, exitError, "the test was not saved", c.want)
+			if _, err := os.Stat("tests/order.try.yaml"); err == nil {
+				t.Error("the test was saved")
+			}
+		})
+	}
 }

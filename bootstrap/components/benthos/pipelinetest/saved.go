@@ -67,8 +67,8 @@ func (s savedWrite) MarshalYAML() (any, error) {
 		To      map[string]string `yaml:"to,omitempty"`
 		Verdict string            `yaml:"verdict,omitempty"`
 		Body    *trial.Verbatim   `yaml:"body,omitempty"`
-		Content trial.Verbatim    `yaml:"content_equals"`
-	}{s.Step, s.To, s.Verdict, (*trial.Verbatim)(s.Body), trial.Verbatim(*s.Conditions.ContentEquals)}, nil
+		Content *trial.Verbatim   `yaml:"content_equals,omitempty"`
+	}{s.Step, s.To, s.Verdict, (*trial.Verbatim)(s.Body), (*trial.Verbatim)(s.Conditions.ContentEquals)}, nil
 }
 
 // write is a part that a step would have written.
@@ -105,15 +105,15 @@ func expecting(result trial.Result) savedMessage {
 	return m
 }
 
-// Save writes the results of a trial as a new test without the values of variables, and returns that. Like Run, it changes the environment
-// meanwhile.
+// Save writes the results of a trial as a new test without the values of variables, and returns that. It writes nothing if a value
+// would remain. Like Run, it changes the environment meanwhile.
 func Save(ctx context.Context, adapterFile, name string, tried trial.Options, results []trial.Result, options Options) (Target, error) {
 	run := &savedRun{File: adapterFile, Workflow: tried.Workflow, Version: savedVersion, Mocks: tried.Mocks}
 	for _, result := range results {
 		run.Messages = append(run.Messages, expecting(result))
 	}
-	run = run.withoutValues(ctx, options)
-	if err := ctx.Err(); err != nil {
+	run, unchecked, err := run.withoutValues(ctx, options)
+	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return Target{}, err
 	}
 	run.File = "../" + filepath.Base(adapterFile)
@@ -132,7 +132,9 @@ func Save(ctx context.Context, adapterFile, name string, tried trial.Options, re
 	if err = errors.Join(err, file.Close()); err != nil {
 		return Target{}, err
 	}
-	return readSaved(path)
+	target, err := readSaved(path)
+	target.unchecked = unchecked
+	return target, err
 }
 
 func readSaved(path string) (Target, error) {

@@ -1,12 +1,10 @@
 package pipelinetest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -41,117 +39,6 @@ func (r *savedRun) try(ctx context.Context, options Options, machine adapterfile
 	return options.Try(ctx, r.File, values, trial.Options{Workflow: r.Workflow, Mocks: r.Mocks, Legacy: r.Version < versionWithBatches}, use)
 }
 
-// ownValues are the variables of this machine whose values a test must not contain.
-type ownValues struct {
-	all adapterfile.Variables
-	// given are those that are also replaced in the inputs and the mocks.
-	given adapterfile.Variables
-	// examples has the candidates for each variable that a trial can replace.
-	examples map[string][]string
-}
-
-// ownValues returns the variables that the workflow uses, and the others whose values the run has, unless it may have them by chance.
-func (r *savedRun) ownValues(options Options) ownValues {
-	used := r.variables(options)
-	defined, fixed := options.Defined(r.File)
-	own := ownValues{all: adapterfile.Variables{}, given: adapterfile.Variables{}, examples: map[string][]string{}}
-	others := maps.Clone(defined)
-	maps.DeleteFunc(others, isChance)
-	note := replaceValues(others, func(name string) string {
-		own.all[name] = others[name]
-		return ""
-	})
-	r.rewritten(note, note)
-	maps.Copy(own.all, used.Values)
-	for name, value := range own.all {
-		if !isWritten(value, used.Written) {
-			own.given[name] = value
-		}
-		if _, inFile := defined[name]; !fixed || !inFile {
-			own.examples[name] = examplesFor(name, value)
-		}
-	}
-	return own
-}
-
-// withoutValues returns a run that does not have the values of this machine's variables. It repeats the run with example values, and keeps
-// those with which the messages take the same way. The other variables become Needs.
-func (r *savedRun) withoutValues(ctx context.Context, options Options) *savedRun {
-	own, examples := r.ownValues(options), adapterfile.Variables{}
-	for name, fitting := range own.examples {
-		if len(fitting) > 0 {
-			examples[name] = fitting[0]
-		}
-	}
-	best := r.repeat(ctx, options, own, examples)
-	if best == nil {
-		best = r.repeatWithSome(ctx, options, own)
-	}
-	hasExample := func(name, _ string) bool { _, has := best.Variables[name]; return has }
-	maps.DeleteFunc(own.all, hasExample)
-	maps.DeleteFunc(own.given, hasExample)
-	reference := func(name string) string { return "${" + name + "}" }
-	best = best.rewritten(replaceValues(own.given, reference), replaceValues(own.all, reference))
-	best.Needs = slices.Sorted(maps.Keys(own.all))
-	return best
-}
-
-// repeatWithSome replaces one variable after the other, and leaves out those for which no example fits.
-func (r *savedRun) repeatWithSome(ctx context.Context, options Options, own ownValues) *savedRun {
-	best := cmp.Or(r.repeat(ctx, options, own, nil), r)
-	for _, name := range slices.Sorted(maps.Keys(own.examples)) {
-		for _, example := range own.examples[name] {
-			examples := adapterfile.Variables{name: example}
-			maps.Copy(examples, best.Variables)
-			if next := r.repeat(ctx, options, own, examples); next != nil {
-				best = next
-				break
-			}
-		}
-	}
-	return best
-}
-
-// repeat returns the run with examples in place of some values, or nil if a message then takes another way.
-func (r *savedRun) repeat(ctx context.Context, options Options, own ownValues, examples adapterfile.Variables) *savedRun {
-	replaced := maps.Clone(own.given)
-	maps.DeleteFunc(replaced, func(name, _ string) bool { _, has := examples[name]; return !has })
-	replace := replaceValues(replaced, func(name string) string { return examples[name] })
-	next := r.rewritten(replace, replace)
-	next.Variables = examples
-	err := next.try(ctx, options, own.all, func(t *trial.Trial) error {
-		for i, m := range next.Messages {
-			result, err := t.Run(ctx, m.Input)
-			if err != nil {
-				return err
-			}
-			t.Redact(&result)
-			next.Messages[i] = expecting(result)
-		}
-		return nil
-	})
-	if err != nil || !slices.EqualFunc(r.Messages, next.Messages, func(a, b savedMessage) bool { return slices.Equal(a.way, b.way) }) {
-		return nil
-	}
-	return next
-}
-
-// settingsDigest ends the name of a step without a label. It can change with a variable.
-var settingsDigest = regexp.MustCompile(`-[0-9a-f]{8}\b`)
-
-// wayOf returns the steps that write or fail, without the contents.
-func wayOf(result trial.Result) (steps []string) {
-	for _, w := range writesOf(result.Steps) {
-		steps = append(steps, fmt.Sprintf("%s at %d:%d writes %s", w.by.Step, w.by.Line, w.by.Column, w.Verdict))
-	}
-	steps = append(steps, failedSteps(result)...)
-	for i, step := range steps {
-		steps[i] = settingsDigest.ReplaceAllString(step, "")
-	}
-	slices.Sort(steps)
-	return steps
-}
-
 // withNeeds returns the run with the values of its Needs in place of their references.
 func (r *savedRun) withNeeds(options Options, machine adapterfile.Variables) (*savedRun, error) {
 	if len(r.Needs) == 0 {
@@ -176,7 +63,7 @@ func (r *savedRun) withNeeds(options Options, machine adapterfile.Variables) (*s
 		return nil, fmt.Errorf("the test needs %s; set each in the environment, or under variables in the test", strings.Join(missing, ", "))
 	}
 	replace := strings.NewReplacer(pairs...).Replace
-	return r.rewritten(replace, replace), nil
+	return r.rewritten(replace), nil
 }
 
 // lacking returns a possible reason for a failure, or nothing.
@@ -189,20 +76,23 @@ func (r *savedRun) lacking(unset []string) []string {
 		strings.Join(unset, ", "))}
 }
 
-// rewritten returns a copy with other texts. given changes those of the inputs and the mocks, and expected those of the writes.
-func (r *savedRun) rewritten(given, expected func(string) string) *savedRun {
+// rewritten returns a copy with other texts in its mocks, inputs and expectations.
+func (r *savedRun) rewritten(change func(string) string) *savedRun {
 	copied := *r
-	copied.Mocks, copied.Messages = rewriteValues(r.Mocks, given), nil
+	copied.Mocks, copied.Messages = rewriteValues(r.Mocks, change), nil
 	for _, m := range r.Messages {
-		m.Input, m.Writes = rewriteInput(m.Input, given), slices.Clone(m.Writes)
+		m.Input, m.Writes, m.FailsAt = rewriteInput(m.Input, change), slices.Clone(m.Writes), slices.Clone(m.FailsAt)
+		for i, step := range m.FailsAt {
+			m.FailsAt[i] = change(step)
+		}
 		for i := range m.Writes {
 			w := &m.Writes[i]
-			w.To = rewriteValues(w.To, expected)
+			w.Step, w.To = change(w.Step), rewriteKeys(rewriteValues(w.To, change), change)
 			if w.Body != nil {
-				w.Body = new(expected(*w.Body))
+				w.Body = new(change(*w.Body))
 			}
 			if content := w.Conditions.ContentEquals; content != nil {
-				w.Conditions.ContentEquals = new(expected(*content))
+				w.Conditions.ContentEquals = new(change(*content))
 			}
 		}
 		copied.Messages = append(copied.Messages, m)
@@ -214,6 +104,15 @@ func rewriteValues(texts map[string]string, change func(string) string) map[stri
 	copied := maps.Clone(texts)
 	for key, text := range copied {
 		copied[key] = change(text)
+	}
+	return copied
+}
+
+func rewriteKeys[V any](object map[string]V, change func(string) string) map[string]V {
+	copied := maps.Clone(object)
+	clear(copied)
+	for key, value := range object {
+		copied[change(key)] = value
 	}
 	return copied
 }
@@ -231,7 +130,7 @@ func rewriteInput(in trial.Input, change func(string) string) trial.Input {
 }
 
 func rewriteObject(object map[string]any, change func(string) string) map[string]any {
-	copied := maps.Clone(object)
+	copied := rewriteKeys(object, change)
 	for key, value := range copied {
 		copied[key] = rewriteJSON(value, change)
 	}
@@ -262,6 +161,9 @@ func (t Target) Notes() (notes []string) {
 	if names := t.saved.Needs; len(names) > 0 {
 		notes = append(notes, fmt.Sprintf("the test needs %s, because no example value gives the same steps; set each in the pipeline, or "+
 			"under variables in the test", strings.Join(names, ", ")))
+	}
+	if fields := t.unchecked; len(fields) > 0 {
+		notes = append(notes, "the test does not check what may reveal the value of a variable: "+strings.Join(fields, ", "))
 	}
 	return notes
 }
