@@ -83,7 +83,7 @@ func (t *deployTarget) stageWhole(request *controlv1.DeployRequest) (*control.St
 		return nil, err
 	}
 	// Both refusals yield to --force, so the operator must see both.
-	record, undoes := t.releases.carryChannels(rollout.Record{}, next, request.Force, request.Previous)
+	record, undoes := t.releases.carryChannels(rollout.Record{By: request.Who}, next, request.Force, request.Previous)
 	staged := &control.Staged{Loaded: next, Record: record, Warnings: replacedChannels(t.Record(), record)}
 	if len(t.releases.running.Config.Include) > 0 && !request.Force { // a channel may be deployed meanwhile
 		staged.Base = new(t.Record())
@@ -203,6 +203,7 @@ func (t *deployTarget) activate(ctx context.Context, record rollout.Record, base
 	e := t.engine
 	e.changing.Lock()
 	defer e.changing.Unlock()
+	defer t.releases.logLosses(e.log, t.releases.state.Load().Lost)
 	own := t.Record()
 	switch newer := record.After(own); {
 	case !newer && record == t.last.record:
@@ -221,12 +222,12 @@ func (t *deployTarget) activate(ctx context.Context, record rollout.Record, base
 	next.proven = (follows || record.Undone) && !working && !record.Adopted()
 	if result, err = e.changeTo(ctx, next, err, &record); err != nil && ctx.Err() == nil {
 		if instead := rollout.Refuse(record, own, working); instead != own {
+			if follows { // no command reports the failure, and the record may contain several deployments that have succeeded
+				t.releases.noteLost(record)
+			}
 			e.log.Error("the master cannot run the deployed release, so the cluster goes back", "digest", record.Digest,
 				"error", errors.Join(errors.New(status.Convert(err).Message()), t.releases.commit(t.releases.running, instead, false)))
 		}
-	}
-	if err == nil && rollout.Overwrites(record, own) {
-		t.warnOfOverwritten(own)
 	}
 	t.last.record, t.last.result, t.last.err = record, result, err
 	return result, err

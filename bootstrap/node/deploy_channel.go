@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
@@ -60,7 +61,7 @@ func (r *releases) stageChannel(request *controlv1.DeployRequest) (*control.Stag
 	} else if merged.Config.Digest != base.Digest {
 		after = before.Deployed(id, base.Digest)
 	}
-	staged.Record = rollout.Record{Channel: id}.WithChannels(before, after)
+	staged.Record = rollout.Record{Channel: id}.WithChannels(before, after).Changing(base, []string{id}, request.Who, time.Now())
 	return staged, r.store.Put(merged.Release)
 }
 
@@ -125,18 +126,10 @@ func (t *deployTarget) inheritChannels(view rollout.View) {
 	if state.Current != view.Own {
 		return
 	}
-	state.Current = *inherited
+	state.Current, state.Lost = *inherited, t.releases.lossesAfter(t.releases.running, *inherited)
 	if err := t.releases.save(state); err != nil {
 		t.engine.log.Warn("the earlier versions of the channels were not recorded", "error", err)
 	}
-}
-
-// warnOfOverwritten reports that the release in use lacks a deployment that this node had activated. The caller holds engine.changing.
-func (t *deployTarget) warnOfOverwritten(lost rollout.Record) {
-	notice := control.Text(fmt.Sprintf("the release in use lacks the deployment of the channel %s by %s, which this node had activated; "+
-		"unless it was taken back, deploy that channel again", lost.Channel, lost.By))
-	t.engine.log.Warn(notice)
-	t.releases.notice.Store(&notice)
 }
 
 // undoneChannels returns the channels whose own deployments a change of the whole release would undo.
@@ -152,7 +145,7 @@ func channelList(ids []string) string {
 }
 
 // carryChannels gives the record of a change of the whole release the channels of the one in use. Without force, it returns an error if
-// the change would undo one of their deployments.
+// the change would undo one of their deployments. With force, it also gives up those that are lost.
 func (r *releases) carryChannels(record rollout.Record, next *release.Loaded, force, previous bool) (rollout.Record, error) {
 	current := r.state.Load().Current
 	channels, undone := current.Channels(), undoneChannels(current, r.running, next)
@@ -164,16 +157,20 @@ func (r *releases) carryChannels(record rollout.Record, next *release.Loaded, fo
 		return record, fmt.Errorf("this would replace what deploy --channel has deployed for %s; %s; to replace them anyway, check the diff "+
 			"with --dry-run --force, and add --force", channelList(undone), remedy)
 	}
-	return record.WithChannels(channels, channels.Without(undone)), nil
+	record = record.WithChannels(channels, channels.Without(undone))
+	if force {
+		undone = append(undone, r.state.Load().Lost.Open()...)
+	}
+	return record.Changing(current, undone, record.By, time.Now()), nil
 }
 
 // replacedChannels returns a warning if a forced change from one record to the next undoes the deployments of channels.
 func replacedChannels(before, next rollout.Record) []string {
-	replaced := before.Channels().Without(slices.Collect(maps.Keys(next.Channels())))
+	replaced := next.Lineage().Since(before.Lineage())
 	if len(replaced) == 0 {
 		return nil
 	}
-	return []string{control.Text("this replaces what deploy --channel has deployed for " + channelList(slices.Sorted(maps.Keys(replaced))))}
+	return []string{control.Text("this replaces what deploy --channel has deployed for " + channelList(replaced))}
 }
 
 // openRelease is Store.Open for a start. If the node's edited files would undo the deployment of a channel, the node keeps the release

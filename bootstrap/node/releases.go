@@ -76,7 +76,7 @@ func (s *setup) loadAdapter() error {
 	if record.Digest != s.adapter.Digest { // it keeps its serial, so that a deployment that it has missed still replaces it
 		record = rollout.Record{Serial: record.Serial, Node: record.Node, Undone: record.Undone, Digest: s.adapter.Digest}
 		channels := state.Current.Channels()
-		record = record.WithChannels(channels, channels)
+		record = record.WithChannels(channels, channels).WithLineage(state.Current.Lineage())
 	}
 	record.Example = kept == nil && !record.Deployed && scaffold.IsExample(s.cfg.AdapterFile)
 	next := state.With(record, own, time.Now())
@@ -145,7 +145,7 @@ type releases struct {
 	// replaced are the versions before the latest reloads, the newest last. oldVariables is set while one of them overrides the files.
 	replaced     []reloaded
 	oldVariables atomic.Bool
-	// notice has the warning of openRelease or warnOfOverwritten until the next change.
+	// notice has the warning of openRelease until the next change.
 	notice atomic.Pointer[string]
 }
 
@@ -201,6 +201,7 @@ func (r *releases) save(state release.State) error {
 func (r *releases) commit(next *release.Loaded, record rollout.Record, amended bool) error {
 	own, _ := r.readOwn() // it may have errors, which is a reason for a rollback
 	state := r.state.Load().With(record, own, time.Now())
+	state.Lost = r.lossesAfter(next, record)
 	if next != r.running {
 		state.Variables = nil
 		defer r.oldVariables.Store(false)

@@ -5,12 +5,14 @@ package e2e_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -264,4 +266,122 @@ func TestChannelIsNotDeployedWithWorkers(t *testing.T) {
 	s.start(s.Workers...)
 	s.awaitShares(master)
 	expectCommand(t, master, false, "worker nodes are joined (worker-1)", "deploy", "--channel", "shop")
+}
+
+const lostChannel = "lacks the deployment of the channel "
+
+// writeChannel writes the file of an idle channel, whose mapping has a value.
+func writeChannel(t *testing.T, node *cluster.Node, id, value string) {
+	t.Helper()
+	const channel = "id: %s\nworkflows: [{id: %[1]s-in, consumer: {cron: {schedule: '0 0 29 2 *'}}, services: [{mapping: 'root = %s'}], producer: {drop: {}}}]\n"
+	writeConfig(t, node, id+".yaml", fmt.Sprintf(channel, id, value))
+}
+
+func awaitNoLostChannel(t *testing.T, nodes ...*cluster.Node) {
+	t.Helper()
+	for _, node := range nodes {
+		eventually(t, node.ID+" no longer reports the loss", func() error {
+			if out, err := node.Command(within(t), "health"); out == "" || strings.Contains(out, lostChannel) {
+				return errors.Join(err, errors.New(out))
+			}
+			return nil
+		})
+	}
+}
+
+// Two nodes and a witness: each node deploys while the other one is down.
+func TestMissedDeploymentOfAChannelIsReported(t *testing.T) {
+	t.Parallel()
+	const unclean = "-Dfailover.unclean=true"
+	c := newCluster(t, cluster.Options{
+		Nodes: 3, Keyed: true, Dir: shortDir(t), Adapter: "adapter:\n  id: e2e\n  include: [shop.yaml, billing.yaml, stock.yaml]\n",
+		Properties: map[string]string{
+			"adapter.deploy": "true", "failover.members": "3", "failover.witness": "node-3", "failover.delay": "1000", "cachesync.store": "disk",
+		},
+	})
+	deploy := func(node *cluster.Node, id string, version int) {
+		t.Helper()
+		writeChannel(t, node, id, strconv.Itoa(version))
+		expectCommand(t, node, true, "changed: "+id+"-in", "deploy", "--channel", id)
+	}
+	for _, node := range c.Nodes {
+		for _, id := range []string{"shop", "billing", "stock"} {
+			writeChannel(t, node, id, "1")
+		}
+	}
+	check(t, c.Start())
+	first, second := atWork(t, c), c.Nodes[0]
+	if second == first {
+		second = c.Nodes[1]
+	}
+	pair := &cluster.Cluster{Nodes: []*cluster.Node{first, second}}
+	check(t, c.InSync(within(t), first, 1))
+	second.Kill()
+	check(t, c.InSync(within(t), first, 0))
+	eventually(t, "the witness has recorded that one node is in sync", func() error {
+		if ids, _, err := recordedSet(c.Nodes[2]); err != nil || len(ids) != 1 {
+			return errors.Join(err, fmt.Errorf("it has recorded %v", ids))
+		}
+		return nil
+	})
+	deploy(first, "shop", 2)
+	deploy(first, "stock", 2)
+	first.Kill()
+
+	check(t, second.Start())
+	awaitOutput(t, second, "deploy --channel billing", "this node reaches neither a master nor "+first.ID)
+	for _, node := range []*cluster.Node{second, c.Nodes[2]} {
+		node.Kill()
+		check(t, node.Start(unclean))
+	}
+	atWork(t, c)
+	deploy(second, "billing", 2)
+	deploy(second, "stock", 3)
+	deploy(second, "billing", 3)
+	expectCommand(t, second, true, "changed: billing-in", "deploy", "--channel", "billing", "--previous")
+
+	check(t, first.Start(unclean))
+	oneRelease(t, pair)
+	says(t, first, "lacks a deployment of a channel", `"channel":"shop"`)
+	awaitOutput(t, second, "health --channel shop", lostChannel+"shop")
+	if out, _ := second.Command(within(t), "health"); strings.Count(out, "The lost version is in") != 1 || !strings.Contains(out, "deploy --channel shop") {
+		t.Errorf("want one loss, with its remedy:\n%s", out)
+	}
+	if out, _ := second.Command(within(t), "health", "--channel", "billing"); strings.Contains(out, lostChannel) {
+		t.Errorf("another channel has the reason:\n%s", out)
+	}
+	deploy(second, "billing", 4)
+	first.Kill()
+	check(t, first.Start(unclean))
+	awaitOutput(t, first, "health", lostChannel+"shop")
+
+	check(t, c.InSync(within(t), second, 1))
+	deploy(second, "shop", 2)
+	awaitNoLostChannel(t, first, second)
+}
+
+// The master lacks a variable of a deployment that it has missed, and so undoes it long after the command has reported its success.
+func TestMissedDeploymentThatCannotRunIsReported(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Options{
+		Nodes: 2, Keyed: true, Dir: shortDir(t), Adapter: "adapter:\n  id: e2e\n  variables: [site.properties]\n  include: [shop.yaml]\n",
+		Properties: map[string]string{"adapter.deploy": "true"},
+	})
+	first, second := c.Nodes[0], c.Nodes[1]
+	writeConfig(t, first, "site.properties", "RATE=19\n")
+	writeConfig(t, second, "site.properties", "")
+	writeChannel(t, first, "shop", "1")
+	writeChannel(t, second, "shop", "1")
+	check(t, first.Start())
+	atWork(t, c)
+	writeChannel(t, first, "shop", "${RATE}")
+	expectCommand(t, first, true, "changed: shop-in", "deploy", "--channel", "shop")
+	first.Kill()
+	check(t, second.Start())
+	atWork(t, c)
+	check(t, first.Start())
+	awaitOutput(t, second, "health", lostChannel+"shop")
+	oneRelease(t, c)
+	expectCommand(t, second, true, "this replaces what deploy --channel has deployed for the channel shop", "deploy", "--force")
+	awaitNoLostChannel(t, first, second)
 }

@@ -46,6 +46,8 @@ type State struct {
 	Amended bool `json:"amended,omitempty"`
 	// Built is the digest of the last release from which the node has built its workflows. Versions up to 0.7.0 do not record it.
 	Built string `json:"built,omitempty"`
+	// Lost are the deployments of channels that this node has had, and that Current lacks.
+	Lost rollout.Losses `json:"lost,omitempty"`
 	// Variables is nil unless they have been rolled back.
 	Variables *VariableRollback `json:"variables,omitempty"`
 
@@ -175,7 +177,7 @@ func (s Store) Save(state *State) error {
 	channels := state.Current.Channels()
 	prune(s.Path(""), func(dir fs.FileInfo) bool {
 		needed := dir.Name() == state.Current.Digest || slices.Contains(state.Earlier, dir.Name()) || channels.Needs(dir.Name())
-		return needed || !retention.Expired(dir.ModTime(), stagedFor)
+		return needed || state.Lost.Needs(dir.Name()) || !retention.Expired(dir.ModTime(), stagedFor)
 	})
 	// The old folder serves a downgrade until the first change. It must not stay longer, because it has copies of variables.
 	if before.Current.Digest != "" && (before.Current != state.Current || state.Amended) {

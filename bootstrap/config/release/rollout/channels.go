@@ -53,15 +53,31 @@ func (c Channels) Needs(digest string) bool {
 type history struct {
 	Channels Channels `json:"channels,omitempty"`
 	// Undo has the entries that the record has changed, as they were before. It has nil for one that was added.
-	Undo Channels `json:"undo,omitempty"`
+	Undo    Channels `json:"undo,omitempty"`
+	Lineage Lineage  `json:"lineage,omitempty"`
+	// Preceding is to Lineage what Undo is to Channels.
+	Preceding Lineage `json:"preceding,omitempty"`
+}
+
+func (r Record) history() history {
+	h := history{Channels: Channels{}, Lineage: Lineage{}}
+	if json.Unmarshal([]byte(r.History), &h) != nil || h.Channels == nil || h.Lineage == nil {
+		return history{Channels: Channels{}, Lineage: Lineage{}}
+	}
+	return h
+}
+
+func (r Record) withHistory(h history) Record {
+	if r.History = ""; len(h.Channels)+len(h.Undo)+len(h.Lineage) > 0 {
+		text, _ := json.Marshal(h) //nolint:errchkjson // it has only strings and integers
+		r.History = string(text)
+	}
+	return r
 }
 
 // Channels returns those that apply while a node has this record.
 func (r Record) Channels() Channels {
-	h := history{Channels: Channels{}}
-	if json.Unmarshal([]byte(r.History), &h) != nil || h.Channels == nil {
-		return Channels{}
-	}
+	h := r.history()
 	if r.Undone {
 		maps.Copy(h.Channels, h.Undo)
 		maps.DeleteFunc(h.Channels, func(_ string, earlier []string) bool { return earlier == nil })
@@ -71,17 +87,14 @@ func (r Record) Channels() Channels {
 
 // WithChannels returns the record of a change from one state of the channels to another. Undoing it restores the first.
 func (r Record) WithChannels(before, after Channels) Record {
-	h := history{Channels: after, Undo: Channels{}}
+	h := r.history()
+	h.Channels, h.Undo = after, Channels{}
 	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after)) {
 		if (before[id] == nil) != (after[id] == nil) || !slices.Equal(before[id], after[id]) {
 			h.Undo[id] = before[id]
 		}
 	}
-	if r.History = ""; len(h.Channels)+len(h.Undo) > 0 {
-		text, _ := json.Marshal(h) //nolint:errchkjson // it has only strings
-		r.History = string(text)
-	}
-	return r
+	return r.withHistory(h)
 }
 
 // Intervenes reports whether own, the record of a node, is a deployment that r would overwrite without having seen it. base is the record
@@ -91,30 +104,39 @@ func Intervenes(own, base, r Record) bool {
 	return own.Deployed && own.After(base) && !isSame
 }
 
-// Inherit returns the node's record with the channels of a peer that runs the same release, or nil if nothing changes. A node that has come
-// to that release without following a deployment lacks them. It takes the master's or, if it has none at all, the newest.
+// Inherit returns the node's record with the channels and the lineage of the peers that run the same release, or nil if nothing changes. A
+// node that has come to that release without following a deployment lacks them.
 func (v View) Inherit() *Record {
-	own := v.Own.Channels()
-	var from *Peer
-	for _, p := range v.Peers {
+	peers := slices.DeleteFunc(slices.Clone(v.Peers), func(p Peer) bool {
 		isFollowed := p.Record.Deployed && p.Record.After(v.Own)
-		if p.Record.Digest != v.Own.Digest || isFollowed || len(p.Record.Channels()) == 0 {
+		return p.Record.Digest != v.Own.Digest || isFollowed
+	})
+	next := v.Own
+	if channels := inheritedChannels(v.Own, peers); !maps.EqualFunc(v.Own.Channels(), channels, slices.Equal) {
+		next = next.WithChannels(channels, channels)
+	}
+	if lineage := v.Own.Lineage(); lineage.merge(peers) {
+		next = next.WithLineage(lineage)
+	}
+	if next == v.Own {
+		return nil
+	}
+	return &next
+}
+
+// inheritedChannels returns the master's or, if the node has none at all, the newest.
+func inheritedChannels(own Record, peers []Peer) Channels {
+	from, hasNone := own, len(own.Channels()) == 0
+	for _, p := range peers {
+		if len(p.Record.Channels()) == 0 {
 			continue
 		}
-		if isAhead := v.Own.Deployed && v.Own.After(p.Record); p.Master && !isAhead {
-			from = &p
-			break
+		if isAhead := own.Deployed && own.After(p.Record); p.Master && !isAhead {
+			return p.Record.Channels()
 		}
-		if len(own) == 0 && (from == nil || p.Record.After(from.Record)) {
-			from = &p
+		if hasNone && (from == own || p.Record.After(from)) {
+			from = p.Record
 		}
 	}
-	if from == nil {
-		return nil
-	}
-	channels := from.Record.Channels()
-	if maps.EqualFunc(own, channels, slices.Equal) {
-		return nil
-	}
-	return new(v.Own.WithChannels(channels, channels))
+	return from.Channels()
 }

@@ -97,20 +97,6 @@ func TestChannelDeploymentsInAPartition(t *testing.T) {
 	}
 }
 
-func TestOverwrites(t *testing.T) {
-	own := Record{Serial: 2, Digest: "shop", Replaces: "first", Channel: "shop", Deployed: true}
-	for r, want := range map[Record]bool{
-		{Serial: 3, Digest: "bank", Replaces: "first"}: true,
-		{Serial: 3, Digest: "both", Replaces: "shop"}:  false,
-		{Serial: 3, Digest: "shop", Replaces: "first"}: false,
-		own.Undo("first"): false,
-	} {
-		if Overwrites(r, own) != want {
-			t.Errorf("%+v: want %t", r, want)
-		}
-	}
-}
-
 func TestInherit(t *testing.T) {
 	older, newer := Channels{"shop": {"1"}}, Channels{"shop": {"2", "1"}}
 	reloaded := func(serial int64, c Channels) Record {

@@ -33,10 +33,3 @@ func (c *Claims) Grant(r, checked, own Record, now time.Time) bool {
 
 // Contests reports whether a deployment that has not seen r may still replace it. It is called after the activation of r.
 func (c *Claims) Contests(r Record) bool { return !r.After(c.displaced) }
-
-// Overwrites reports whether r replaces the deployment of a channel, own, without having seen it. Claims cannot prevent that if the two had
-// no node in common.
-func Overwrites(r, own Record) bool {
-	isSibling := r.Replaces == own.Replaces && r.Digest != own.Digest && r.Serial != own.Serial
-	return own.Channel != "" && !own.Undone && own.Digest != own.Replaces && isSibling
-}

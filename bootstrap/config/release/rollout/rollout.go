@@ -29,7 +29,7 @@ type Record struct {
 	By   string `json:"by,omitempty"`
 	// Channel is set for a deployment that changes only this channel.
 	Channel string `json:"channel,omitempty"`
-	// History encodes the Channels. It is a text, so that records can be compared.
+	// History encodes the Channels and the Lineage. It is a text, so that records can be compared.
 	History string `json:"history,omitempty"`
 	// Example is set while a node runs the unedited example of bootstrap init, which yields to any other release.
 	Example bool `json:"-"`
