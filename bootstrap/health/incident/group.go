@@ -129,11 +129,25 @@ func Group(alarms []Alarm, now time.Time) []Incident {
 	}
 	incidents := make([]Incident, len(all))
 	for k, i := range all {
-		slices.SortStableFunc(i.Alarms, func(a, b Alarm) int { return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(a.Start, b.Start)) })
+		i.sortAlarms()
 		incidents[k] = *i
 	}
 	slices.SortStableFunc(incidents, func(a, b Incident) int { return cmp.Compare(b.Start, a.Start) })
 	return incidents
+}
+
+// sortAlarms puts the best alarm of each code first, so that a shortened list still has all codes.
+func (i *Incident) sortAlarms() {
+	slices.SortStableFunc(i.Alarms, func(a, b Alarm) int { return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(a.Start, b.Start)) })
+	var best, others []Alarm
+	for _, a := range i.Alarms {
+		if slices.ContainsFunc(best, func(known Alarm) bool { return known.Code == a.Code }) {
+			others = append(others, a)
+		} else {
+			best = append(best, a)
+		}
+	}
+	i.Alarms = slices.Concat(best, others)
 }
 
 func (i *Incident) coincides(other *Incident) bool {

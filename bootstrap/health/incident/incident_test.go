@@ -106,6 +106,9 @@ func TestOneDeadServerIsOneIncident(t *testing.T) {
 	n.judge(5*time.Minute, health.Reason{Code: health.Backlog, Level: health.Degraded, Workflow: "a1"})
 	n.judge(time.Minute)
 	n.has(t, Query{}, "0s-15m0s failing stalled x1 [a0 a1 a2]")
+	if first := n.log.Snapshot().Select(Query{}, nil, n.now)[0].Alarms[:3]; first[1].Code != "connection-test" || first[2].Code != health.Backlog {
+		t.Errorf("the first alarms do not have all codes: %+v", first)
+	}
 	n.has(t, Query{Channel: "channel2"}, "0s-10m0s degraded connection-test x1 [a2]")
 	n.has(t, Query{Since: midnight.Add(14 * time.Minute)}, "0s-15m0s failing stalled x1 [a0 a1 a2]")
 	n.has(t, Query{Since: midnight.Add(15*time.Minute + time.Second)})

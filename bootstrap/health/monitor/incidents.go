@@ -60,8 +60,17 @@ func newIncidents(options *Options) *incidents {
 	return k
 }
 
-// keep stores the log and merges the copy in the mirror, until ctx ends.
-func (k *incidents) keep(ctx context.Context) { k.stored.Follow(ctx, interval) }
+// keep stores the log and merges the copy in the mirror, until ctx ends. The file has a second writer, because a write of the mirror
+// waits while the master lacks standbys, and that is an incident.
+func (k *incidents) keep(ctx context.Context) {
+	var following sync.WaitGroup
+	following.Go(func() { k.stored.Follow(ctx, interval) })
+	repeat(ctx, interval, nil, k.saveFile)
+	following.Wait()
+}
+
+// saveFile leaves the report of a failure to Follow.
+func (k *incidents) saveFile() { _ = k.stored.SaveFile() }
 
 // date is incident.Onsets.Date.
 func (k *incidents) date(v health.Verdict, now time.Time) health.Verdict {

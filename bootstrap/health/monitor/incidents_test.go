@@ -60,6 +60,37 @@ func TestIncidentsOutliveTheirMaster(t *testing.T) {
 	}
 }
 
+// blockedMark is the mirror of a master that waits for standbys.
+type blockedMark struct{}
+
+func (blockedMark) LoadState(context.Context) (string, error) { return "", nil }
+
+func (blockedMark) SaveState(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestIncidentsAreFiledWhileTheMirrorWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		k := quietIncidents(dir)
+		k.stored.Mark = blockedMark{}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go k.keep(ctx)
+		for _, code := range []string{"first", "second"} {
+			alarm := incident.Alarm{Code: code, Seen: incident.At(time.Now()), Ended: true}
+			if err := k.merge(encodeIncidents(incident.Snapshot{Alarms: []incident.Alarm{alarm}}).Text); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * interval)
+		}
+		if got := quietIncidents(dir).log.Ended(); got != 2 {
+			t.Errorf("the file has %d alarms, want 2", got)
+		}
+	})
+}
+
 // storedIncidents is a file of version 0.8.0.
 const storedIncidents = "H4sIAAAAAAACAyVPQQ7CMAz7Csp5h23ApVeegTiENRsTXYPSlIEQfycZt9q1Y/sDI8vEqpQhHNu2AUwoS4Fw/sDAkSBAUUyJIjSwstzHxKuRLJGkGFeUHoYfwrEOJMbkvy" +
 	"139h5umDMlgytdDfN4StUsAkGlktlJno6gRftO9NzEI85pzpMf4JoVQt+A0kv9LO8saxIqnj5gLR6m80JcdeuDYrqu9TGCc7Hmod+Qi2zZ3lN972FjKUeX/Otc3x7Rw/fy/QE/QGCXGwEAAA=="

@@ -161,7 +161,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.mu.Lock()
 	m.recordArrivalsLocked(time.Now())
 	m.mu.Unlock()
-	_ = m.incidents.stored.SaveFile() // keep has reported a disk that fails
+	m.incidents.saveFile()
 	if m.store(); m.encodedState() != "" {
 		replicated.Each(m.peers(ctx), func(node string) error { return m.exchange(context.WithoutCancel(ctx), node) })
 	}
