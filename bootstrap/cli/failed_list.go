@@ -34,7 +34,7 @@ func (f *failedFilter) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.workflow, "workflow", "", "only messages of this workflow")
 	flags.StringVar(&f.cause, "cause", "", "only messages with this cause, an id from failed list --causes")
-	flags.StringVar(&f.match, "match", "", "only messages whose id, file or error contains this text")
+	flags.StringVar(&f.match, "match", "", "only messages with this business key, or whose id, file or error contains this text")
 	flags.StringVar(&f.since, "since", "", "only messages that failed at or after this time (RFC 3339), or within this duration")
 	flags.StringVar(&f.until, "until", "", "only messages that failed before this time, or longer ago than this duration")
 }

@@ -131,7 +131,8 @@ func historyID(ctx context.Context, dataDir func() (string, error), text, match 
 		return text, nil // the node reports that
 	case 1:
 		m := found.Messages[0]
-		if whole && m.File != text && !slices.ContainsFunc(m.Keys, func(k *historyv1.Key) bool { return slices.Equal(k.Values, []string{text}) }) {
+		isOnlyValue := func(k *historyv1.Key) bool { return k.InheritedFrom == "" && slices.Equal(k.Values, []string{text}) }
+		if whole && m.File != text && !slices.ContainsFunc(m.Keys, isOnlyValue) {
 			return "", fmt.Errorf("nothing was sent: the message with %q also has other values of that key, and a copy would repeat them all\n"+
 				"to send the whole message again, give its id: %s", text, shownID(m.MessageId))
 		}

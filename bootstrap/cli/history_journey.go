@@ -16,7 +16,7 @@ import (
 // outcomeText returns an outcome or, if a queue has taken the message further, the state of its journey.
 func outcomeText(outcome string, j *historyv1.Journey) string {
 	switch {
-	case j == nil, outcome == string(ports.OutcomeInFlight):
+	case j == nil, outcome == string(ports.OutcomeInFlight) && !journey.NeedsOperator(j.State):
 		return outcome
 	case j.State == journey.Unknown:
 		return "queued"
@@ -51,13 +51,17 @@ func printJourney(w io.Writer, stages []*historyv1.Stage) error {
 		return nil
 	}
 	fmt.Fprintln(w, "\njourney:")
-	t := table{titles: []string{"TIME", "WHERE", "WHAT"}, heads: 2}
+	t := table{titles: []string{"START", "END", "WHERE", "WHAT"}, heads: 3}
 	for _, s := range stages {
 		where := "workflow " + s.Workflow
 		if s.Queue != "" {
 			where = "queue " + s.Queue
 		}
-		t.add(historyTime(s.UnixNano), where, stageText(s))
+		end := "-"
+		if s.EndedUnixNano != 0 {
+			end = historyTime(s.EndedUnixNano)
+		}
+		t.add(historyTime(s.UnixNano), end, where, stageText(s))
 	}
 	return t.print(w, screenOf(w))
 }

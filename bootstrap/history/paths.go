@@ -1,9 +1,7 @@
 package history
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -161,75 +159,4 @@ func (j *journeyRecords) troubledOf(writer string) []string {
 		}
 	}
 	return j.troubled[writer]
-}
-
-// AddKeys gives messages in flight their business keys. A member has those of the part that it was made of, and so has a message from a
-// queue whose workflow tracks none, if the writer's workflow is in writers. It asks no other node, and does nothing if h is nil or cannot be read.
-func (h *History) AddKeys(ctx context.Context, stages []*historyv1.Stage, writers *historyv1.WorkflowSet) {
-	if h == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
-	defer cancel()
-	_, _ = h.read(ctx, false, func(view *store.View) { // the caller can do without them
-		j := newJourneyRecords(ctx, view)
-		var ids []string
-		for _, s := range stages {
-			ids = append(ids, idText(cmp.Or(s.WrittenBy, s.Id)))
-		}
-		j.load(ids...)
-		heirs := map[string]map[string]*historyv1.Stage{} // by writer and member
-		for i, s := range stages {
-			writer, member := ids[i], s.Id
-			if m := j.merged[ids[i]]; m != nil && s.WrittenBy == "" {
-				s.Keys = m.Keys
-				writer, member = firstMember(m)
-			}
-			if len(s.Keys) == 0 {
-				if heirs[writer] == nil {
-					heirs[writer] = map[string]*historyv1.Stage{}
-				}
-				heirs[writer][member] = s
-			}
-		}
-		j.load(slices.Collect(maps.Keys(heirs))...)
-		for writer, members := range heirs {
-			if m := j.merged[writer]; m != nil && timeline.InSet(writers, m.Workflow) {
-				j.inheritKeys(writer, members)
-			}
-		}
-	})
-	for _, s := range stages {
-		shortenKeys(&historyv1.Summary{Keys: s.Keys})
-	}
-}
-
-// firstMember returns the first member of a message from a queue, and its writer. Both are empty for any other message.
-func firstMember(m *journey.Message) (writer, member string) {
-	for _, e := range m.Events {
-		switch {
-		case e.Kind != string(ports.EventMember):
-		case len(e.MemberIds) > 0:
-			return e.RelatedId, e.MemberIds[0]
-		default:
-			return e.RelatedId, queues.MemberID(m.MessageId)
-		}
-	}
-	return "", ""
-}
-
-// inheritKeys gives each member the keys of its part or, if that is not recorded, those in which all parts of the writer agree.
-func (j *journeyRecords) inheritKeys(writer string, members map[string]*historyv1.Stage) {
-	answers := map[string]bool{}
-	for member := range members {
-		answers[member] = true
-	}
-	own := timeline.KeysByAnswer(j.records[writer], answers)
-	common := slices.DeleteFunc(slices.Clone(j.merged[writer].Keys), func(k *historyv1.Key) bool { return len(k.Values) > 1 })
-	for member, s := range members {
-		s.Keys = own[member]
-		if len(s.Keys) == 0 {
-			s.Keys = common
-		}
-	}
 }

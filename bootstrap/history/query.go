@@ -55,14 +55,26 @@ func (h *History) read(ctx context.Context, fresh bool, do func(*store.View)) (w
 	return warnings, nil
 }
 
-// Search returns the newest messages that match a request.
+// Search returns the newest messages that match a request with the keys that they have tracked themselves.
 func (h *History) Search(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	return h.search(ctx, request, false)
+}
+
+// SearchThroughQueues is Search, but also finds a message by an inherited key, unless it finds the message that this key comes from.
+func (h *History) SearchThroughQueues(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	return h.search(ctx, request, true)
+}
+
+func (h *History) search(ctx context.Context, request *historyv1.SearchHistoryRequest, withHeirs bool) (*historyv1.SearchHistoryResponse, error) {
 	s, err := newSearch(request)
 	if err != nil {
 		return nil, err
 	}
 	out := &historyv1.SearchHistoryResponse{NodeId: h.options.Node}
 	warnings, err := h.read(ctx, true, func(view *store.View) {
+		if withHeirs && !s.addHeirs(ctx, view) {
+			out.Warnings = append(out.Warnings, heirsIncomplete)
+		}
 		ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 		defer cancel()
 		if out.Messages, out.Cursor = s.run(ctx, view); out.Cursor != "" && len(out.Messages) < s.limit {

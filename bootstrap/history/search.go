@@ -65,6 +65,8 @@ type search struct {
 	view     *store.View
 	frontier frontier
 	seen     map[string]bool
+	// heirs has the inherited keys of the messages that match only with them.
+	heirs map[string][]*historyv1.Key
 }
 
 // lead is a segment, one of its blocks, or a message. The arrival of the first two is the latest one that they may contain.
@@ -203,6 +205,7 @@ func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.
 				continue
 			}
 			summary, events := timeline.Merge(records[p.id])
+			summary.Keys = append(summary.Keys, s.heirs[p.id]...)
 			name, value := s.subject(summary)
 			if summary.Item = itemOf(view, records[p.id], name, value); timeline.Matches(s.request, summary, events) {
 				found = append(found, summary)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -112,6 +113,7 @@ func withhold(client rights, messages ...*historyv1.Summary) {
 				m.Item.Error = summary(m.Item.Error)
 			}
 		}
+		m.Keys = slices.DeleteFunc(m.Keys, func(k *historyv1.Key) bool { return k.InheritedFrom != "" && !client.has(roleViewer, k.InheritedFrom) })
 		if !client.has(roleViewer, m.Workflow) {
 			m.Keys, m.Item, m.Source, m.Destination, m.Answer = nil, nil, "", "", ""
 		}

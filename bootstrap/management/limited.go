@@ -56,8 +56,9 @@ type limited struct {
 
 // SearchHistory searches only the user's workflows if business keys can match, because a result or a cursor would show who has a key.
 func (l limited) SearchHistory(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	request.KeyWorkflows = l.client.workflowsWith(roleViewer) // the history is that of this node
 	if request.Text != "" || len(request.Keys) > 0 {
-		request.Workflows = l.client.workflowsWith(roleViewer) // the history is that of this node
+		request.Workflows = request.KeyWorkflows
 	}
 	return l.source.SearchHistory(ctx, request)
 }
@@ -87,7 +88,7 @@ func (l limited) ListFailed(ctx context.Context, request *controlv1.ListFailedRe
 			return nil, err
 		}
 	}
-	request.Workflows = l.client.workflowsWith(roleOperator)
+	request.Workflows, request.KeyWorkflows = l.client.workflowsWith(roleOperator), l.client.workflowsWith(roleViewer)
 	list, err := l.source.ListFailed(ctx, request)
 	if err != nil {
 		return nil, err

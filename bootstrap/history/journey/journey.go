@@ -51,6 +51,8 @@ type Records interface {
 type Path struct {
 	// origins lead to the message. stages begins with it, and alone decides the state.
 	origins, stages []*historyv1.Stage
+	// splitOff has the parts of stages that wait for an operator, by the id of the stage.
+	splitOff map[string][]*historyv1.Stage
 	// Open has the ids of the messages and members without a recorded end. Writers are the messages whose members are too many to be named.
 	Open, Writers []string
 	incomplete    bool
@@ -67,6 +69,7 @@ type tracer struct {
 // Trace follows a message or, with a value of a business key, its parts with that value.
 func Trace(records Records, id, value string) *Path {
 	t := &tracer{records: records, value: value, seen: map[string]bool{}}
+	t.splitOff = map[string][]*historyv1.Stage{}
 	if m := records.Message(id, value); m != nil {
 		t.forward(m)
 		t.backward(m)
@@ -74,11 +77,13 @@ func Trace(records Records, id, value string) *Path {
 	return &t.Path
 }
 
-func stageOf(m *Message) *historyv1.Stage {
+func (t *tracer) stageOf(m *Message) *historyv1.Stage {
 	s := &historyv1.Stage{Id: m.MessageId, Workflow: m.Workflow, UnixNano: m.ReceivedUnixNano, State: m.Outcome, Destination: m.Destination, Error: m.Error}
+	s.EndedUnixNano = endOf(m)
 	if item := m.Item; item != nil {
-		s.State, s.Destination, s.Error = item.Outcome, item.Destination, item.Error
+		s.State, s.Destination, s.Error, s.EndedUnixNano = item.Outcome, item.Destination, item.Error, t.endOfItem(m)
 	}
+	s.EndedUnixNano = notBefore(s.UnixNano, s.EndedUnixNano)
 	if s.State == string(ports.OutcomeDelivered) && s.Destination == queueDestination {
 		s.State, s.Destination = Passed, ""
 	}
@@ -127,8 +132,11 @@ func (t *tracer) forward(m *Message) {
 		return
 	}
 	t.seen[m.MessageId] = true
-	stage := stageOf(m)
+	stage := t.stageOf(m)
 	t.stages = append(t.stages, stage)
+	if stage.State == string(ports.OutcomePartial) || stage.State == string(ports.OutcomeInFlight) {
+		t.splitOff[m.MessageId] = t.partsForOperator(m)
+	}
 	if stage.State == string(ports.OutcomeInFlight) || stage.State == string(ports.OutcomeReturned) {
 		t.Open = append(t.Open, m.MessageId)
 	}
@@ -150,15 +158,16 @@ func (t *tracer) forwardMember(writer *Message, member string) {
 		next = t.records.Message(t.records.Group(append([]string{writer.MessageId}, writer.Item.GetMessageIds()...), member), t.value)
 	}
 	switch {
-	case next == nil && t.isDropped(member):
-		stage.State = string(ports.OutcomeDropped)
+	case next == nil && t.dropOf(member) != nil:
+		stage.State, stage.EndedUnixNano = string(ports.OutcomeDropped), notBefore(stage.UnixNano, t.dropOf(member).UnixNano)
 	case next == nil:
 		stage.State, t.Open = Unknown, append(t.Open, member)
 	case isOnlyReadAhead(next):
 		stage.State, t.Open = Unknown, append(t.Open, member, next.MessageId)
 	case len(t.stages) >= MaxStages:
-		t.incomplete = true
+		stage.EndedUnixNano, t.incomplete = notBefore(stage.UnixNano, next.ReceivedUnixNano), true
 	default:
+		stage.EndedUnixNano = notBefore(stage.UnixNano, next.ReceivedUnixNano)
 		t.forward(next)
 	}
 }
@@ -168,9 +177,30 @@ func isOnlyReadAhead(m *Message) bool {
 	return m.Outcome == string(ports.OutcomeInFlight) && len(timeline.Sources(m.Events)) == len(m.Events)
 }
 
-func (t *tracer) isDropped(member string) bool {
-	m := t.records.Message(member, "")
-	return m != nil && slices.ContainsFunc(m.Events, func(e *historyv1.Event) bool { return e.Action == timeline.ActionDrop })
+// dropOf returns the event with which an operator has dropped a member, or nil.
+func (t *tracer) dropOf(member string) *historyv1.Event {
+	if m := t.records.Message(member, ""); m != nil {
+		return lastEvent(m, func(e *historyv1.Event) bool { return e.Action == timeline.ActionDrop })
+	}
+	return nil
+}
+
+// partsForOperator returns the stages of the parts that were split off a message or its item, and that are still failed or held.
+func (t *tracer) partsForOperator(m *Message) (stages []*historyv1.Stage) {
+	ids := m.Item.GetMessageIds()
+	if m.Item == nil {
+		for _, e := range m.Events {
+			if e.Kind == string(ports.EventSplit) && len(ids) < MaxStages {
+				ids = append(ids, e.RelatedId)
+			}
+		}
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		if part := t.records.Message(id, ""); part != nil && NeedsOperator(part.Outcome) {
+			stages = append(stages, t.stageOf(part))
+		}
+	}
+	return stages
 }
 
 // forwardAll follows a message that has written many members.
@@ -184,7 +214,7 @@ func (t *tracer) forwardAll(writer *Message) {
 			return
 		}
 		if cluster.IsMember(id) {
-			if writer.Item == nil && t.isDropped(id) { // the member may belong to another item
+			if writer.Item == nil && t.dropOf(id) != nil { // the member may belong to another item
 				t.forwardMember(writer, id)
 			}
 		} else if next := t.records.Message(id, t.value); next != nil {
@@ -205,7 +235,9 @@ func (t *tracer) backward(m *Message) {
 		t.seen[id] = true
 		if writer := t.records.Message(id, t.value); writer != nil {
 			t.backward(writer)
-			t.origins = append(t.origins, stageOf(writer), &historyv1.Stage{Queue: queues.NameOf(m.MessageId), State: Passed, UnixNano: firstWrite(writer), WrittenBy: id})
+			queue := &historyv1.Stage{Queue: queues.NameOf(m.MessageId), State: Passed, UnixNano: firstWrite(writer), WrittenBy: id}
+			queue.EndedUnixNano = notBefore(queue.UnixNano, m.ReceivedUnixNano)
+			t.origins = append(t.origins, t.stageOf(writer), queue)
 		}
 	}
 }
@@ -237,13 +269,37 @@ func (p *Path) Journey(now Present) *historyv1.Journey {
 	if len(stages) == 0 || len(p.origins)+len(stages) == 1 && stages[0].State != Waiting && stages[0].State != Passed {
 		return nil
 	}
+	if slices.ContainsFunc(stages, isUnderWay) { // afterwards the state partial reports them
+		stages = p.withSplitOff(stages)
+	}
 	uncertain := p.incomplete || len(p.Writers) > 0 && !now.Known
 	return &historyv1.Journey{State: stateOf(stages, uncertain), Stages: slices.Concat(p.origins, stages), Incomplete: p.incomplete}
 }
 
-// stateOf returns the state of a journey. It is an end only if all branches have ended.
+func (p *Path) withSplitOff(stages []*historyv1.Stage) (all []*historyv1.Stage) {
+	for _, s := range stages {
+		all = append(append(all, s), p.splitOff[s.Id]...)
+	}
+	return all
+}
+
+// NeedsOperator reports whether a message in a state continues only after the action of an operator.
+func NeedsOperator(state string) bool {
+	return state == string(ports.OutcomeFailed) || state == string(ports.OutcomeHeld)
+}
+
+func isUnderWay(s *historyv1.Stage) bool {
+	return s.State == Waiting || s.State == string(ports.OutcomeInFlight)
+}
+
+// stateOf returns the state of a journey. A branch that needs an operator outranks one that is under way. Otherwise the state is an end
+// only if all branches have ended.
 func stateOf(stages []*historyv1.Stage, uncertain bool) string {
-	for _, state := range []string{Waiting, string(ports.OutcomeInFlight), string(ports.OutcomeHeld)} {
+	ranking := []string{string(ports.OutcomeHeld)}
+	if slices.ContainsFunc(stages, isUnderWay) {
+		ranking = []string{string(ports.OutcomeFailed), string(ports.OutcomeHeld), Waiting, string(ports.OutcomeInFlight)}
+	}
+	for _, state := range ranking {
 		if slices.ContainsFunc(stages, func(s *historyv1.Stage) bool { return s.State == state }) {
 			return state
 		}

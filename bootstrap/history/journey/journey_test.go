@@ -1,6 +1,7 @@
 package journey
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,6 +42,8 @@ func TestAJourneyEndsOnlyWithAllItsBranches(t *testing.T) {
 		"dropped":         {a, map[string]string{a: ""}, Present{}, "dropped"},
 		"one of two":      {a + "; " + b, map[string]string{"group of " + a: "delivered"}, Present{Known: true}, Unknown},
 		"different ends":  {a + "; " + b, map[string]string{"group of " + a: "delivered", "group of " + b: "failed"}, Present{}, "partial"},
+		"failed, waiting": {a + "; " + b, map[string]string{"group of " + a: "failed"}, waits(&historyv1.Stage{Id: b}), "failed"},
+		"held, waiting":   {a + "; " + b, map[string]string{"group of " + a: "held"}, waits(&historyv1.Stage{Id: b}), "held"},
 		"many, some wait": {many, map[string]string{"next": "delivered"}, waits(&historyv1.Stage{Id: b, WrittenBy: "m", Members: 3}), Waiting},
 		"many, no master": {many, map[string]string{"next": "delivered"}, Present{}, Unknown},
 		"many, all done":  {many, map[string]string{"next": "delivered"}, Present{Known: true}, "delivered"},
@@ -54,6 +57,45 @@ func TestAJourneyEndsOnlyWithAllItsBranches(t *testing.T) {
 		}
 		if got := Trace(records, "m", "").Journey(c.now); got.GetState() != c.want {
 			t.Errorf("%s: got %v, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestEachStageHasItsStartAndItsEnd(t *testing.T) {
+	member := cluster.MemberPrefix + "q/" + strings.Repeat("a", 2*len(groups.Key{}))
+	next := queues.MessageID(member)
+	records := recorded{
+		"m": {&historyv1.Summary{MessageId: "m", Outcome: "delivered", Destination: "queue", ReceivedUnixNano: 1}, []*historyv1.Event{
+			{UnixNano: 3, TookNanos: 1, Destination: "queue", Answer: member}, {UnixNano: 4, Outcome: "delivered"}, {UnixNano: 900, Outcome: "repeat"},
+		}},
+		next: {&historyv1.Summary{MessageId: next, Outcome: "delivered", ReceivedUnixNano: 10}, []*historyv1.Event{
+			{Kind: "member", RelatedId: "m"}, {UnixNano: 20, Outcome: "failed"}, {UnixNano: 500, Outcome: "delivered"}, {UnixNano: 800, Action: "resend"},
+		}},
+	}
+	for _, id := range []string{"m", next} {
+		var got [][2]int64
+		for _, s := range Trace(records, id, "").Journey(Present{}).Stages {
+			got = append(got, [2]int64{s.UnixNano, s.EndedUnixNano})
+		}
+		if want := [][2]int64{{1, 4}, {2, 10}, {10, 500}}; !slices.Equal(got, want) {
+			t.Errorf("from %s: got %v, want %v", id, got, want)
+		}
+	}
+}
+
+func TestAPartThatNeedsAnOperatorOutranksAWait(t *testing.T) {
+	member := cluster.MemberPrefix + "q/" + strings.Repeat("a", 2*len(groups.Key{}))
+	now := Present{Known: true, Stages: []*historyv1.Stage{{Id: member, State: Waiting, WaitsFor: "group"}}}
+	for outcome, want := range map[string]string{"failed": "failed", "held": "held", "delivered": Waiting, "dropped": Waiting} {
+		records := recorded{
+			"m": {&historyv1.Summary{MessageId: "m", Outcome: "partial"}, []*historyv1.Event{
+				{Kind: "split", RelatedId: "part"}, {Destination: "queue", Answer: member},
+			}},
+			"part": {Summary: &historyv1.Summary{MessageId: "part", Outcome: outcome}},
+		}
+		got := Trace(records, "m", "").Journey(now)
+		if last := got.Stages[len(got.Stages)-1]; got.State != want || last.EndedUnixNano != 0 {
+			t.Errorf("%s: got %v, want %s", outcome, got, want)
 		}
 	}
 }

@@ -34,31 +34,6 @@ func Listing(list, text string) string {
 // IsShortened reports whether a Listing, or the answer of an event, leaves out texts.
 func IsShortened(list string) bool { return strings.Count(list, "; ") >= maxListed }
 
-// KeysByAnswer returns the business keys of the parts that have got each of these answers. It omits an answer whose parts are not recorded.
-func KeysByAnswer(records []*historyv1.Record, answers map[string]bool) map[string][]*historyv1.Key {
-	results, own := resultsByPart(records), map[string][]*historyv1.Record{}
-	for _, r := range records {
-		for _, links := range r.KeyParts {
-			key := slices.IndexFunc(r.Keys, func(k *historyv1.Key) bool { return k.Name == links.Key })
-			if r.KeysUncertain || key < 0 || len(links.Parts) != len(links.Values) {
-				continue
-			}
-			for i, part := range links.Parts {
-				for _, end := range endsOf(results, part) {
-					if values, at := r.Keys[key].Values, int(links.Values[i]); answers[end.Answer] && at < len(values) {
-						own[end.Answer] = append(own[end.Answer], &historyv1.Record{Keys: []*historyv1.Key{{Name: links.Key, Values: values[at : at+1]}}})
-					}
-				}
-			}
-		}
-	}
-	keys := map[string][]*historyv1.Key{}
-	for answer, found := range own {
-		keys[answer] = mergeKeys(found)
-	}
-	return keys
-}
-
 // ItemOf returns what became of the parts of a message that have a value of a key or, with the name "", of any key. It returns nil unless
 // all of them are known to have ended. records have been through Merge. lookup returns the summary of another message, or nil.
 func ItemOf(records []*historyv1.Record, name, value string, lookup func(id string) *historyv1.Summary) *historyv1.Item {

@@ -7,7 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	"google.golang.org/grpc/status"
 
@@ -126,6 +128,7 @@ func (s *historyHandler) subjects(ctx context.Context, ids ...string) []*auditv1
 // recordedSubjects describes messages as far as the history has them.
 func (s *historyHandler) recordedSubjects(ctx context.Context, ids ...string) []*auditv1.Subject {
 	summaries, subjects := s.history.WholeSummaries(ctx, ids), make([]*auditv1.Subject, len(ids))
+	s.history.AddInheritedKeys(ctx, nil, slices.Collect(maps.Values(summaries))...)
 	for i, id := range ids {
 		subject := &auditv1.Subject{MessageId: auditID(id), ParentId: auditID(summaries[id].GetOriginalId())}
 		if part, is := record.ParsePartID(id); is {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +14,8 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -47,7 +51,7 @@ func (s *failedHandler) ListFailed(ctx context.Context, request *controlv1.ListF
 		}
 	}
 	if request.WithKeys && len(list.Messages) <= maxWithKeys {
-		s.addKeys(ctx, list.Messages)
+		s.addKeys(ctx, list.Messages, request.KeyWorkflows)
 	}
 	if unanswered != nil {
 		list.Faults = append(list.Faults, Text(unanswered.Error()))
@@ -95,6 +99,9 @@ func (s *failedHandler) listFailed(ctx context.Context, request *controlv1.ListF
 	if request.Words && byKey != nil && unsearched == nil {
 		unsearched = s.addFailedWithWords(ctx, byKey, all, request.Match)
 	}
+	if byKey != nil && unsearched == nil {
+		unsearched = s.addFailedWithInheritedKey(ctx, byKey, all, request)
+	}
 	out, page, err := selectFailed(all, request, byKey)
 	if err != nil {
 		return nil, err
@@ -122,13 +129,14 @@ func (s *failedHandler) listFailed(ctx context.Context, request *controlv1.ListF
 	return out, nil
 }
 
-// addKeys adds the business keys of messages, and the file of those that are not in the store.
-func (s *failedHandler) addKeys(ctx context.Context, messages []*controlv1.FailedMessage) {
+// addKeys adds the business keys of messages, and the file of those that are not in the store. Keys are inherited from a set of workflows.
+func (s *failedHandler) addKeys(ctx context.Context, messages []*controlv1.FailedMessage, from *historyv1.WorkflowSet) {
 	ids := make([]string, len(messages))
 	for i, m := range messages {
 		ids[i] = m.MessageId
 	}
 	summaries := s.records.history.Summaries(ctx, ids)
+	s.records.history.AddInheritedKeys(ctx, from, slices.Collect(maps.Values(summaries))...)
 	for _, m := range messages {
 		m.Keys, m.Source = summaries[m.MessageId].GetKeys(), cmp.Or(m.Source, summaries[m.MessageId].GetFile())
 	}
@@ -162,6 +170,28 @@ func (s *failedHandler) addFailedWithWords(ctx context.Context, to map[string]bo
 		ids[i] = all[i].MessageID
 	}
 	found, err := s.records.history.WithKeyWords(ctx, ids, text)
+	for _, id := range found {
+		to[id] = true
+	}
+	return err
+}
+
+// addFailedWithInheritedKey adds the ids of the messages that had the text of a request as a business key before a queue.
+func (s *failedHandler) addFailedWithInheritedKey(ctx context.Context, to map[string]bool, all []adapter.FailedMessage, request *controlv1.ListFailedRequest) error {
+	var ids []string
+	readers := s.records.queueReaders()
+	for i := range all {
+		m := &all[i]
+		isListed := timeline.InSet(request.Workflows, m.Workflow) && cmp.Or(request.Workflow, m.Workflow) == m.Workflow
+		if isListed && (readers[m.Workflow] || queues.NameOf(m.MessageID) != "") {
+			ids = append(ids, m.MessageID)
+		}
+	}
+	query := &historyv1.SearchHistoryRequest{Text: request.Match, KeyWorkflows: request.KeyWorkflows}
+	if request.Words {
+		query.Match = timeline.MatchWords
+	}
+	found, err := s.records.history.WithInheritedKey(ctx, ids, query)
 	for _, id := range found {
 		to[id] = true
 	}

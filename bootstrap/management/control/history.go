@@ -39,13 +39,35 @@ func (s *historyHandler) SearchHistory(ctx context.Context, request *historyv1.S
 	if s.history == nil {
 		return nil, errNoHistory
 	}
-	response, err := s.history.Search(ctx, request)
+	search := s.history.Search
+	for reader := range s.queueReaders() { // following a key costs a second search
+		if timeline.InSet(request.Workflows, reader) && cmp.Or(request.Workflow, reader) == reader {
+			search = s.history.SearchThroughQueues
+		}
+	}
+	response, err := search(ctx, request)
 	if err == nil && s.uplink == nil {
+		s.history.AddInheritedKeys(ctx, request.KeyWorkflows, response.Messages...)
 		response.Warnings = append(response.Warnings, s.addJourneys(ctx, response.Messages...)...)
 	} else if err == nil {
 		response.Warnings = append(response.Warnings, "a worker has only its own records; search on a node that is not a worker")
 	}
 	return response, historyError(err)
+}
+
+// queueReaders returns the ids of the workflows whose consumer is a queue.
+func (s *historyHandler) queueReaders() map[string]bool {
+	readers := map[string]bool{}
+	if config := s.engine.Config(); config != nil {
+		for _, channel := range config.Channels {
+			for i := range channel.Workflows {
+				if w := &channel.Workflows[i]; w.Consumer.Type == "queue" {
+					readers[w.ID] = true
+				}
+			}
+		}
+	}
+	return readers
 }
 
 // ShowHistory implements management.Source.
@@ -55,7 +77,9 @@ func (s *historyHandler) ShowHistory(ctx context.Context, request *historyv1.Sho
 	}
 	out, payload, err := s.history.Show(ctx, request)
 	if err == nil && s.uplink == nil {
-		out.Warnings = append(out.Warnings, s.addJourneys(ctx, append([]*historyv1.Summary{out.Message}, out.Related...)...)...)
+		messages := append([]*historyv1.Summary{out.Message}, out.Related...)
+		s.history.AddInheritedKeys(ctx, nil, messages...) // the route removes those of other channels
+		out.Warnings = append(out.Warnings, s.addJourneys(ctx, messages...)...)
 	}
 	if err != nil || !request.Payload {
 		return out, historyError(err)

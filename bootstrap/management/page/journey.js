@@ -37,8 +37,19 @@ export function stateBadge(outcome, journey) {
   return journey.state === 'unknown' ? badge('plain', 'queued') : outcomeBadge(journey.state);
 }
 
+const forOperator = ['failed', 'held'];
+const isPlanned = (s) => ['group', 'time'].includes(s.waitsFor);
+
+// urgency is highest for a stage that needs an operator, and is higher for any other wait than for a planned one.
+function urgency(s) {
+  if (forOperator.includes(s.state)) return 4;
+  if (s.state !== 'waiting') return 0;
+  if (isPlanned(s)) return 1;
+  return ['start', 'retry', 'key'].includes(s.waitsFor) || !s.workflow ? 3 : 2;
+}
+
 // currentStage is the one that explains the state of a journey.
-export const currentStage = (journey) => journey && journey.stages.findLast((s) => s.state === journey.state);
+export const currentStage = (journey) => journey && journey.stages.filter((s) => s.state === journey.state).sort((a, b) => urgency(a) - urgency(b)).at(-1);
 
 const keyOf = (s) => (s.queue && s.state === 'passed' ? `${s.queue} ${s.writtenBy}` : s.id);
 
@@ -50,7 +61,8 @@ export function sharedJourney(messages) {
     for (const s of journey.stages) stages.set(keyOf(s), s);
   }
   if (stages.size === 0) return null;
-  return { ...messages.at(-1).journey, stages: [...stages.values()].sort((a, b) => millis(a.unixNano) - millis(b.unixNano)) };
+  const { journey } = messages.findLast((m) => forOperator.includes(m.journey.state)) || messages.at(-1);
+  return { ...journey, stages: [...stages.values()].sort((a, b) => millis(a.unixNano) - millis(b.unixNano)) };
 }
 
 // withoutLaterStages omits each message that another one in the list has become. Otherwise one order would look like several.
@@ -62,10 +74,16 @@ export function withoutLaterStages(messages) {
   return messages.filter((m) => !later.has(m.messageId));
 }
 
+// period has the end of a stage below its start.
+function period(s) {
+  return element('div', { class: 'when period' }, element('div', null, styled('quiet', 'from '), momentOf(s.unixNano)),
+    count(s.endedUnixNano) > 0 && element('div', null, styled('quiet', 'to '), momentOf(s.endedUnixNano)));
+}
+
 function stageItem(s, { parameters }, value) {
   const isShown = s.id === parameters.id;
   const title = s.queue ? placeOf(s) : [styled('quiet', 'Workflow '), isShown ? name(s.workflow) : link('message', { id: s.id, value }, name(s.workflow))];
-  return element('li', { class: `event ${tones[s.state] || ''}`, 'aria-current': isShown && 'step' }, element('div', { class: 'when' }, momentOf(s.unixNano)),
+  return element('li', { class: `event ${tones[s.state] || ''}`, 'aria-current': isShown && 'step' }, period(s),
     element('div', { class: 'what' },
       element('div', null, element('strong', null, title), ' ', !['passed', 'unknown'].includes(s.state) && outcomeBadge(s.state), isShown && styled('quiet', ' · this page'),
         count(s.members) > 1 && styled('quiet', ` · ${plural(s.members, 'part')}`)),
@@ -76,7 +94,8 @@ function stageItem(s, { parameters }, value) {
 // journeySection has the first stages, and those later ones that need attention. value is that of the business key which is followed.
 export function journeySection(journey, context, value) {
   if (!journey) return null;
-  const shown = journey.stages.filter((s, i) => i < maxShownStages || tones[s.state] !== 'good').slice(0, 2 * maxShownStages);
+  const later = journey.stages.slice(maxShownStages).filter((s) => tones[s.state] !== 'good').sort((a, b) => urgency(b) - urgency(a)).slice(0, maxShownStages);
+  const shown = journey.stages.filter((s, i) => i < maxShownStages || later.includes(s));
   return section('journey', heading(['Journey ', stateBadge('', journey)]), element('ol', { class: 'journey' }, shown.map((s) => stageItem(s, context, value))),
     (journey.incomplete || shown.length < journey.stages.length) && paragraph('quiet', 'It has become more messages than these. Search for a business key to follow one of them.'));
 }

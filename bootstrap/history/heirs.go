@@ -1,0 +1,115 @@
+package history
+
+import (
+	"container/heap"
+	"context"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/history/store"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// This file lets a search find a message by a key that it inherits. An order is listed once, as the first message on its journey that
+// meets all conditions. So a search for nothing but a key has the same results with and without queues.
+
+// heirsIncomplete is the warning of a search that has not followed all messages with its key.
+const heirsIncomplete = "not all messages with this key were followed through queues; search for a rarer value"
+
+// keyCondition returns a request for the messages with the first business key that q asks for. It returns nil unless q has further
+// conditions, which a later message of the same journey could meet.
+func keyCondition(q *historyv1.SearchHistoryRequest) *historyv1.SearchHistoryRequest {
+	key := &historyv1.SearchHistoryRequest{Workflows: q.KeyWorkflows, UntilUnixNano: q.UntilUnixNano, Limit: maxLimit}
+	others := len(q.Keys) + len(q.Ids)
+	switch {
+	case q.WithoutKeys, q.Text == "" && len(q.Keys) == 0:
+		return nil
+	case q.Text != "":
+		key.Text, key.Match = q.Text, q.Match
+	default:
+		key.Keys = q.Keys[:1]
+		others--
+	}
+	narrowed := q.Workflows != nil && (q.KeyWorkflows == nil || !slices.Equal(q.Workflows.Ids, q.KeyWorkflows.Ids))
+	if others == 0 && !narrowed && q.Workflow+q.Outcome+q.ParentId == "" && q.SinceUnixNano == 0 {
+		return nil
+	}
+	return key
+}
+
+// addHeirs gives a search the messages that match only with their inherited keys. It returns false if some may be missing.
+func (s *search) addHeirs(ctx context.Context, view *store.View) (complete bool) {
+	key := keyCondition(s.request)
+	if key == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
+	defer cancel()
+	withKey, _ := newSearch(key) // its conditions have been checked
+	found, cursor := withKey.run(ctx, view)
+	n, seen := newInheritance(ctx, view, s.request.KeyWorkflows), map[string]bool{}
+	var origins []string
+	for _, m := range found {
+		seen[m.MessageId] = true
+		if !s.accepts(m, nil) {
+			origins = append(origins, m.MessageId)
+		}
+	}
+	candidates := origins // they may inherit another key that the request asks for
+	s.heirs = map[string][]*historyv1.Key{}
+	for len(candidates) > 0 && ctx.Err() == nil {
+		n.loadWithOrigins(candidates)
+		origins = nil
+		for _, id := range candidates {
+			m := n.merged[id]
+			if m == nil {
+				continue
+			}
+			inherited := n.of(id)
+			heir := &historyv1.Summary{
+				MessageId: id, Workflow: m.Workflow, Outcome: m.Outcome, ReceivedUnixNano: m.ReceivedUnixNano, File: m.File,
+				ParentId: m.ParentId, OriginalId: m.OriginalId, Keys: slices.Concat(m.Keys, inherited),
+			}
+			if len(inherited) > 0 && s.accepts(heir, m.Events) {
+				s.addHeir(heir, inherited)
+			} else {
+				origins = append(origins, id)
+			}
+		}
+		candidates = successorsOf(view, origins, seen)
+	}
+	hasFollowed := len(seen) > len(found)
+	return ctx.Err() == nil && (cursor == "" || !hasFollowed)
+}
+
+// accepts reports whether a message is a result on one of the pages of the search.
+func (s *search) accepts(m *historyv1.Summary, events []*historyv1.Event) bool {
+	return m.ReceivedUnixNano >= s.request.SinceUnixNano && timeline.Matches(s.request, m, events)
+}
+
+func (s *search) addHeir(m *historyv1.Summary, inherited []*historyv1.Key) {
+	if p := (place{m.ReceivedUnixNano, m.MessageId}); p.compare(s.before) < 0 {
+		s.heirs[m.MessageId] = inherited
+		heap.Push(&s.frontier, lead{place: p})
+	}
+}
+
+// successorsOf returns the parts and copies of messages, and what queues have made of their members. It skips and extends seen.
+func successorsOf(view *store.View, ids []string, seen map[string]bool) (successors []string) {
+	if len(ids) == 0 {
+		return nil
+	}
+	origins, terms := idTerms(ids)
+	for i := range terms {
+		terms[i] = store.RelatedTerm(terms[i])
+	}
+	isOrigin := func(id string) bool { return origins[id] }
+	view.Find(terms, nil, func(r *historyv1.Record) {
+		follows := origins[r.ParentId] || origins[r.OriginalId] || slices.ContainsFunc(timeline.Sources(r.Events), isOrigin)
+		if follows && !seen[r.MessageId] {
+			seen[r.MessageId] = true
+			successors = append(successors, r.MessageId)
+		}
+	})
+	return successors
+}
