@@ -31,6 +31,7 @@ func (noConsumer) Open(context.Context) error         { return nil }
 func (noConsumer) Close(context.Context) error        { return nil }
 func (noConsumer) Rescanned() <-chan struct{}         { return nil }
 func (noConsumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (noConsumer) Pending() (int64, bool)             { return 0, false }
 func (noConsumer) Positioner() component.Positioner   { return nil }
 func (noConsumer) Unconnected() error                 { return nil }
 func (noConsumer) Redelivers() bool                   { return false }

@@ -247,6 +247,8 @@ type consumer struct {
 
 func (c *consumer) Positioner() component.Positioner { return c.positioner }
 
+func (*consumer) Pending() (int64, bool) { return 0, false }
+
 func (c *consumer) Backlog() (component.Backlog, bool) {
 	if backlog := c.backlog.Load(); backlog != nil {
 		return *backlog, true

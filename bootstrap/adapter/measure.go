@@ -155,6 +155,7 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	if backlog, known := built.Consumer.Backlog(); known {
 		countBacklog(&w, backlog, now)
 	}
+	w.Pending.Messages, w.Pending.Exact = built.Consumer.Pending()
 	return w
 }
 

@@ -1,11 +1,13 @@
 package adapter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -26,7 +28,19 @@ func (a *Adapter) Position(ctx context.Context, id string) (component.Position, 
 	if err != nil {
 		return component.Position{}, err
 	}
-	return positioner.Position(r.consumerContext(ctx))
+	position, err := positioner.Position(r.consumerContext(ctx))
+	if u := a.unit(id); u != nil && err == nil {
+		position = u.withLag(position)
+	}
+	return position, err
+}
+
+// withLag continues the lag of the workflow's earlier consumers. Health calls it every second, so a restart loses nothing.
+func (u *unit) withLag(position Position) Position {
+	if cmp.Or(State(u.state.Load()), u.shown.Load().node.State()) == StateStopped {
+		return position
+	}
+	return u.stats.Lag.Continue(position, time.Now())
 }
 
 // SetPosition moves the position of a workflow in any state, and returns when the standbys have it. See component.Positioner.

@@ -55,7 +55,9 @@ func (a *Adapter) statusOf(u *unit) WorkflowStatus {
 		ID: id, Channel: w.Channel, State: cmp.Or(State(u.state.Load()), w.node.State()), Counts: u.stats.Counts(),
 		Held: uint64(a.table.Count(id, flow.OnHold)), Stored: uint64(a.table.Count(id, flow.InStore)),
 	}
-	s.Position = a.positionOf(w)
+	if position := a.positionOf(w); position != nil {
+		s.Position = new(u.withLag(*position))
+	}
 	if w.Config.Consumer.Changes != nil {
 		s.Changes, _ = a.Changes(id)
 	}

@@ -394,12 +394,16 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 		heads:  2, tone: workflowTone,
 	}
 	for _, f := range workflows {
-		t.add(f.Channel+"/"+f.Id, f.State, f.Received, f.Produced, f.Failed, f.Duplicates, f.InFlight, f.Held, f.Stored, f.Restarts, short(f.LastError))
+		distinct := distinctCounts(f)
+		t.add(f.Channel+"/"+f.Id, f.State, distinct.Received, f.Produced, distinct.Failed, f.Duplicates, f.InFlight, f.Held, f.Stored, f.Restarts, short(f.LastError))
 	}
 	if err := t.print(w, screenOf(w)); err != nil {
 		return err
 	}
 	for _, f := range workflows {
+		if distinct := distinctCounts(f); f.Failed > distinct.Failed {
+			fmt.Fprintf(w, "%s/%s has failed %d times, because failed messages were redelivered or retried; parts count at each attempt\n", f.Channel, f.Id, f.Failed)
+		}
 		if text := accountText(f); text != "" {
 			fmt.Fprintf(w, "%s/%s in parts: %s\n", f.Channel, f.Id, text)
 		}
@@ -421,6 +425,18 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 		}
 	}
 	return nil
+}
+
+// messageCounts are the counts of a workflow in a status or in a share.
+type messageCounts interface {
+	GetReceived() uint64
+	GetFailed() uint64
+	GetDistinct() *controlv1.DistinctCounts
+}
+
+// distinctCounts falls back on the counts of attempts, which are all that versions up to 0.7.0 report.
+func distinctCounts(c messageCounts) *controlv1.DistinctCounts {
+	return cmp.Or(c.GetDistinct(), &controlv1.DistinctCounts{Received: c.GetReceived(), Failed: c.GetFailed()})
 }
 
 func workflowTone(title, value string) tone {

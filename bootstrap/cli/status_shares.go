@@ -26,7 +26,8 @@ func printShares(w io.Writer, s *controlv1.StatusResponse) error {
 			node += " (worker)"
 		}
 		for _, f := range share.Workflows {
-			t.add(node, f.Id, cmp.Or(f.State, "not running"), f.Received, f.Produced, f.Failed, f.InFlight)
+			distinct := distinctCounts(f)
+			t.add(node, f.Id, cmp.Or(f.State, "not running"), distinct.Received, f.Produced, distinct.Failed, f.InFlight)
 		}
 	}
 	fmt.Fprint(w, "\non all nodes:\n")

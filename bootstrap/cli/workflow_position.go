@@ -82,7 +82,7 @@ func printPosition(w io.Writer, r *controlv1.WorkflowPositionResponse) error {
 	if p.GetCaughtUpUnixNano() != 0 {
 		t.row("last poll", "%s", since(p.CaughtUpUnixNano))
 	}
-	t.row("lag", "%s", time.Duration(p.GetLagNanos()).Round(time.Second))
+	t.row("lag", "%s", lagText(p))
 	t.row("remembered", "%d of at most %d items", p.GetRemembered(), p.GetLimit())
 	if p.GetWaiting() || isAtLimit(p) {
 		t.add(warn, "waits", "newer items are read when the overlap has passed")
@@ -97,13 +97,22 @@ func printPosition(w io.Writer, r *controlv1.WorkflowPositionResponse) error {
 	return nil
 }
 
+// lagText marks the lag of a master that has not completed a poll yet, because it omits the time before the takeover.
+func lagText(p *controlv1.ReadPosition) string {
+	lag := time.Duration(p.GetLagNanos()).Round(time.Second)
+	if lag > 0 && p.GetCaughtUpUnixNano() == 0 {
+		return "at least " + lag.String()
+	}
+	return lag.String()
+}
+
 // positionText continues the name of a workflow.
 func positionText(p *controlv1.ReadPosition) string {
 	text := "is at position " + cmp.Or(p.Value, beginningOfSource)
 	if p.Newest != "" && p.Newest != p.Value {
 		text += ", has read up to " + p.Newest
 	}
-	text += fmt.Sprintf(", lag %s", time.Duration(p.LagNanos).Round(time.Second))
+	text += ", lag " + lagText(p)
 	if p.Waiting || isAtLimit(p) {
 		text += fmt.Sprintf("; it waits at its limit of %d items within the overlap", p.Limit)
 	}

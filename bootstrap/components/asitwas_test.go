@@ -446,6 +446,7 @@ type once struct {
 }
 
 func (*once) Rescanned() <-chan struct{}         { return nil }
+func (*once) Pending() (int64, bool)             { return 0, false }
 func (*once) Positioner() component.Positioner   { return nil }
 func (*once) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
 func (*once) Unconnected() error                 { return nil }

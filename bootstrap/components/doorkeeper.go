@@ -111,6 +111,7 @@ func (*doorkeeper) Receive(context.Context) (*ports.Delivery, error) {
 
 func (*doorkeeper) Rescanned() <-chan struct{}         { return nil }
 func (*doorkeeper) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (*doorkeeper) Pending() (int64, bool)             { return 0, false }
 func (*doorkeeper) Positioner() component.Positioner   { return nil }
 func (*doorkeeper) Unconnected() error                 { return nil }
 func (*doorkeeper) Redelivers() bool                   { return false }

@@ -110,6 +110,12 @@ func TestJudge(t *testing.T) {
 
 		{"stalled", func(o *Observations) { stalls(orders(o)) }, "failing stalled/orders",
 			"workflow orders has made no progress for 1m5s with 50 messages waiting at step out: connection refused"},
+		{"stalled without a backlog", func(o *Observations) { stalls(orders(o)); orders(o).Backlog = nil }, "failing stalled/orders",
+			"with at least 1 message waiting"},
+		{"stalled with counted rows", func(o *Observations) {
+			stalls(orders(o))
+			orders(o).Backlog, orders(o).Pending = nil, Pending{Messages: 201, Exact: true}
+		}, "failing stalled/orders", "with 201 messages waiting"},
 		{"not yet stalled", func(o *Observations) { stalls(orders(o)); orders(o).Stalled = 59 * time.Second }, "ok", ""},
 		{"stall is off", func(o *Observations) { stalls(orders(o)); o.Limits = map[string]Limits{"orders": {}} }, "ok", ""},
 		{"a stall hides its consequences", func(o *Observations) {

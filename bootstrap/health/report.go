@@ -121,6 +121,8 @@ type Workflow struct {
 	Backlog  *int64
 	// PlannedBacklog is the part of the Backlog that is in a planned wait, or behind one.
 	PlannedBacklog int64
+	// Pending is the count of a consumer without a Backlog.
+	Pending Pending `json:",omitzero"`
 	// Oldest is the longest time for which a message in flight or at the source has been due.
 	Oldest time.Duration
 	// Load is what the node derives Stalled and Oldest from.
@@ -145,6 +147,12 @@ type Workflow struct {
 	LastMessage time.Time
 	// Steps are the consumer, the services and the producer.
 	Steps []Step
+}
+
+// Pending is the result of ports.PendingCounter.
+type Pending struct {
+	Messages int64
+	Exact    bool
 }
 
 // Load describes the work of a workflow on this node. A message in flight is Planned, Active, or otherwise queued.

@@ -69,6 +69,9 @@ func (t *Total) add(w *Workflow) {
 	if w.Backlog != nil && (t.Backlog == nil || *w.Backlog > *t.Backlog) {
 		t.Backlog = w.Backlog
 	}
+	if w.Pending.Messages > t.Pending.Messages {
+		t.Pending = w.Pending
+	}
 	if w.LastMessage.After(t.LastMessage) {
 		t.LastMessage = w.LastMessage
 	}
@@ -108,6 +111,18 @@ func (t *Total) where(condition func(*Workflow) bool) (nodes []string) {
 
 // waiting returns the number of messages that are in flight, or due at the source.
 func (w *Workflow) waiting() int64 { return w.InFlight + w.DueBacklog() }
+
+// waitingText returns that number for people, or "" for none. It is a lower bound unless the source has been counted.
+func (w *Workflow) waitingText() string {
+	n := max(w.waiting(), w.Pending.Messages)
+	switch {
+	case n == 0:
+		return ""
+	case w.Backlog == nil && !w.Pending.Exact:
+		return "at least " + messages(n)
+	}
+	return messages(n)
+}
 
 // DueBacklog returns the number of messages that are due at the source, as far as that is measured.
 func (w *Workflow) DueBacklog() int64 {

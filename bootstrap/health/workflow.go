@@ -88,8 +88,8 @@ func (o *Observations) stalled(t *Total, limits Limits) []Reason {
 		Remedy: "`bootstrap inflight list` shows what the messages wait for. They continue automatically when that is corrected. " +
 			"If one message blocks the others, `bootstrap inflight fail ID` moves it to the failed messages.",
 	}
-	if n := t.waiting(); n > 0 {
-		r.Text += " with " + messages(n) + " waiting"
+	if waiting := t.waitingText(); waiting != "" {
+		r.Text += " with " + waiting + " waiting"
 	} else {
 		r.Remedy = "`bootstrap status` shows the last error. Correct its cause; the workflow then continues automatically."
 	}

@@ -79,10 +79,18 @@ type Consumer interface {
 	Rescanned() <-chan struct{}
 	// Backlog returns the latest measurement of what waits in the source, or false if there is none. It does not block.
 	Backlog() (component.Backlog, bool)
+	PendingCounter
 	// Positioner returns the access to the consumer's position, or nil if it has none. Its methods take a context like that of Open.
 	Positioner() component.Positioner
 	// Unconnected returns why a component that connects automatically has no connection, and otherwise nil. It may be called at any time.
 	Unconnected() error
+}
+
+// PendingCounter is a consumer without a backlog that counts the messages of its source while one of them is stuck.
+type PendingCounter interface {
+	// Pending returns how many messages are not acknowledged, including those in flight, or 0 if it has not counted them. There may be
+	// more unless exact is set. It does not block. The number is only shown to operators, and causes no alarm.
+	Pending() (messages int64, exact bool)
 }
 
 // Service changes messages. Process may be called from as many goroutines as the workflow has in flight.

@@ -37,6 +37,7 @@ type consumer struct {
 }
 
 func (*consumer) Rescanned() <-chan struct{}         { return nil }
+func (*consumer) Pending() (int64, bool)             { return 0, false }
 func (*consumer) Positioner() component.Positioner   { return nil }
 func (*consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
 func (*consumer) Unconnected() error                 { return nil }

@@ -22,6 +22,7 @@ type Workflow struct {
 	Waits   [waits]Timing
 	Idle    Idle
 	Returns Returns
+	Lag     Lag
 
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
 	returned, refused, plannedWaits, distinctReceived, distinctFailed             atomic.Uint64
@@ -51,7 +52,8 @@ type Counts struct {
 	// Produced messages are with the receiver; Filtered ones were ended by a service; Failed ones failed at least once, whatever became
 	// of them; Duplicates had been done before.
 	Produced, Filtered, Failed, Duplicates uint64
-	// DistinctReceived and DistinctFailed are Received and Failed without the redeliveries of messages that went back to their source.
+	// DistinctReceived and DistinctFailed are Received and Failed without the redeliveries of messages that went back to their source,
+	// and without the retries of failed messages.
 	DistinctReceived, DistinctFailed uint64
 	// Diverted messages went to an on-error producer or back to their source after a failure.
 	Diverted uint64
@@ -188,6 +190,9 @@ func (w *Workflow) Observe(id string, n *flow.Note) {
 		w.Failure(n.Err)
 	}
 }
+
+// FailedAgain counts a failed message whose retry has failed. It replaces Observe for that note.
+func (w *Workflow) FailedAgain() { w.failed.Add(1) }
 
 // Count adds parts to the account.
 func (w *Workflow) Count(fate flow.Fate, parts int) { w.parts[fate].Add(uint64(parts)) }

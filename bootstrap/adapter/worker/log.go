@@ -12,7 +12,11 @@ const LostText = "a message is lost unless its sender repeats it: it is unfinish
 // note counts and logs what has happened to a message.
 func (t *task) note(n *flow.Note) {
 	l := t.loop
-	l.Workflow.Stats.Observe(t.id, n)
+	if n.Kind == flow.NoteFailed && t.retry != nil && t.retry.Was.Status == flow.InStore {
+		l.Workflow.Stats.FailedAgain()
+	} else {
+		l.Workflow.Stats.Observe(t.id, n)
+	}
 	t.timing.work.Observe(n)
 	switch n.Kind {
 	case flow.NoteProduced:

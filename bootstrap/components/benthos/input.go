@@ -197,5 +197,8 @@ func (*Consumer) Rescanned() <-chan struct{} { return nil }
 // Positioner implements ports.Consumer.
 func (*Consumer) Positioner() component.Positioner { return nil }
 
+// Pending implements ports.Consumer.
+func (*Consumer) Pending() (int64, bool) { return 0, false }
+
 // Backlog implements ports.Consumer.
 func (*Consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }

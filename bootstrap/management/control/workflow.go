@@ -26,7 +26,7 @@ func WorkflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
 		Id: w.ID, Channel: w.Channel, State: w.State.String(), Received: w.Received, Produced: w.Produced, Failed: w.Failed,
 		Duplicates: w.Duplicates, InFlight: w.InFlight, Held: w.Held, LastError: Text(w.LastError), Stored: w.Stored, Restarts: w.Restarts,
 		LastHour: w.LastHour, Position: positionProto(w.Position), WaitingForTurn: w.Waiting, BlockedKeys: w.BlockedKeys,
-		Changes: listProto(w.Changes),
+		Changes: listProto(w.Changes), Distinct: &controlv1.DistinctCounts{Received: w.DistinctReceived, Failed: w.DistinctFailed},
 	}
 	a := w.Account
 	out.Account = &controlv1.Account{

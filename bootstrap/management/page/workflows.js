@@ -95,7 +95,7 @@ function positionLine({ position: p }) {
   if (p.refusal) return paragraph('notice warn', `Nothing is read: ${p.refusal}`);
   const parts = [p.value ? `Position ${p.value}` : 'Position at the start'];
   if (p.newest && p.newest !== p.value) parts.push(`read up to ${p.newest}`);
-  if (count(p.lagNanos) >= 1e9) parts.push(`lags by ${duration(millis(p.lagNanos))}`);
+  if (count(p.lagNanos) >= 1e9) parts.push(`lags by ${count(p.caughtUpUnixNano) ? '' : 'at least '}${duration(millis(p.lagNanos))}`);
   if (count(p.caughtUpUnixNano)) parts.push(`last complete poll ${momentOf(p.caughtUpUnixNano)}`);
   if (p.waiting) parts.push(`waits at its limit of ${number(p.limit)} items`);
   return paragraph('quiet', parts.join(' · '));
@@ -157,7 +157,8 @@ export const workflowView = {
     const flow = flowOf(w, cluster.own.health, measures, causes);
     const account = w.account && fates.filter(([key], i) => i < 2 || count(w.account[key]) > 0).map(([key, label]) => `${number(w.account[key])} ${label}`);
     return [section('work', flow.reasons.map((r) => paragraph(`notice ${flow.tone}`, r.text)), card(flow, operator, nextRun(context, w, description)), takeoverNote(measures.activity),
-      account && paragraph('quiet', `Parts on the master in this term: ${account.join(' · ')}`)),
+      account && paragraph('quiet', `Parts on the master in this term: ${account.join(' · ')}`,
+        count(w.account.returned) + count(w.account.stored) > 0 && '. A part counts again each time that it is redelivered or retried.')),
     measures.activity && activitySection('workflow', parameters, measures.activity), descriptionSections(context, description)];
   },
 };

@@ -20,9 +20,10 @@ type Consumer struct {
 }
 
 var (
-	_ component.Consumer  = (*Consumer)(nil)
-	_ component.Rescanner = (*Consumer)(nil)
-	_ component.Connector = (*Consumer)(nil)
+	_ component.Consumer   = (*Consumer)(nil)
+	_ component.Rescanner  = (*Consumer)(nil)
+	_ component.Connector  = (*Consumer)(nil)
+	_ ports.PendingCounter = (*Consumer)(nil)
 )
 
 func newConsumer(options *component.Config, env component.Env) *Consumer {
@@ -184,6 +185,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	p.list.save(brief)
 	p.problems.Clear(codePassedOver)
 	p.problems.Clear(codeUntracked)
+	p.pending.close()
 	p.close()
 	return nil
 }

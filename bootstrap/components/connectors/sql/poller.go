@@ -27,6 +27,8 @@ type poller struct {
 	checks rechecker
 	list   unmarkedList
 	done   component.Deferred[*row]
+	// pending has its own lock.
+	pending pendingCount
 	// source has the table, unless mark calls a function or has a query.
 	source catalog
 	// marks is nil if marks are not tracked. It is set before the first delivery, and then prepared is.
@@ -92,6 +94,8 @@ type rowState struct {
 	busy     bool
 	until    time.Time
 	failures int
+	// firstRead is when the row was first read.
+	firstRead time.Time
 	// problem is why the row cannot be read or marked.
 	problem error
 	// row is the latest version that was taken. sent is one whose message is done, and that could not be marked. Both may be nil.
@@ -306,7 +310,7 @@ func (p *poller) take(r *row, columns []column, cells [][]byte) int {
 
 func (p *poller) stateLocked(key string) *rowState {
 	if p.rows[key] == nil {
-		p.rows[key] = &rowState{}
+		p.rows[key] = &rowState{firstRead: time.Now()}
 	}
 	return p.rows[key]
 }

@@ -177,6 +177,14 @@ func (c *consumer) Backlog() (component.Backlog, bool) {
 	return component.Backlog{}, false
 }
 
+// Pending implements ports.Consumer.
+func (c *consumer) Pending() (int64, bool) {
+	if counter, is := c.source.(ports.PendingCounter); is {
+		return counter.Pending()
+	}
+	return 0, false
+}
+
 // messageID returns the id under which the cluster knows a message that has this id in its source.
 func (in *Instance) messageID(id string) string {
 	if id == "" || in.Spec.QualifiedIDs {
