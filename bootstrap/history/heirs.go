@@ -94,6 +94,19 @@ func (s *search) addHeir(m *historyv1.Summary, inherited []*historyv1.Key) {
 	}
 }
 
+// Descendants returns all that messages have become: their parts and copies, what queues have made of their members, and so on.
+func (h *History) Descendants(ctx context.Context, ids []string) (all []string, err error) {
+	ids = idTexts(ids)
+	seen, _ := idTerms(ids)
+	_, err = h.read(ctx, false, func(view *store.View) {
+		for len(ids) > 0 {
+			ids = successorsOf(view, ids, seen)
+			all = append(all, ids...)
+		}
+	})
+	return all, err
+}
+
 // successorsOf returns the parts and copies of messages, and what queues have made of their members. It skips and extends seen.
 func successorsOf(view *store.View, ids []string, seen map[string]bool) (successors []string) {
 	if len(ids) == 0 {

@@ -89,6 +89,10 @@ func TestKeysAreInheritedThroughQueues(t *testing.T) {
 			}
 		}
 
+		if heirs, err := h.Descendants(t.Context(), []string{fromQueue(1)}); err != nil || !slices.Equal(heirs, []string{fromQueue(3), "copy"}) {
+			t.Errorf("the descendants are %v, %v", heirs, err)
+		}
+
 		ids := []string{fromQueue(2), fromQueue(3), "piece"}
 		for from, want := range map[*historyv1.WorkflowSet][]string{nil: {fromQueue(3)}, workflowSet("book"): nil} {
 			found, err := h.WithInheritedKey(t.Context(), ids, &historyv1.SearchHistoryRequest{Text: "PO-A", KeyWorkflows: from})

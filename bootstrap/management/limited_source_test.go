@@ -42,7 +42,7 @@ func fill(m protoreflect.Message, outer []protoreflect.FullName) {
 		switch isID := field.Name() == "id" && (name == "WorkflowStatus" || name == "WorkflowProfile"); {
 		case field.IsMap():
 			continue
-		case field.Name() == "workflow", field.Name() == "channel", field.Name() == "message_id", isID:
+		case field.Name() == "workflow", field.Name() == "channel", field.Name() == "message_id", field.Name() == "inherited_from", isID:
 			value = protoreflect.ValueOfString("w")
 		case field.Kind() == protoreflect.StringKind:
 			value = protoreflect.ValueOfString("«" + string(name) + "." + string(field.Name()) + "»")

@@ -203,7 +203,15 @@ func (s *historyHandler) eraseAudit(ctx context.Context, request *historyv1.Eras
 			ids, names = append(ids, m.MessageId), append(names, auditID(m.MessageId))
 		}
 		if search.Cursor = found.Cursor; found.Cursor == "" {
-			return ids, s.trail.Erase(ctx, names...)
+			break
 		}
 	}
+	heirs, err := s.history.Descendants(ctx, ids) // their entries have inherited keys
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range heirs {
+		names = append(names, auditID(id))
+	}
+	return ids, s.trail.Erase(ctx, names...)
 }
