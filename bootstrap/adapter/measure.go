@@ -43,9 +43,10 @@ func (a *Adapter) measureAll() []health.Workflow {
 	}
 	now, units := time.Now(), a.units()
 	all, byID := make([]health.Workflow, len(units)), map[string]*health.Workflow{}
-	blocked := map[string]bool{}
+	blocked, delivered := map[string]bool{}, map[string]int64{}
 	for i, u := range units {
 		all[i] = a.measure(u, now)
+		delivered[all[i].ID] = all[i].InFlight
 		a.measureBlocks(&all[i], blocked)
 		byID[all[i].ID] = &all[i]
 	}
@@ -59,6 +60,10 @@ func (a *Adapter) measureAll() []health.Workflow {
 		}
 		if workflow := byID[p.Workflow]; workflow != nil {
 			countMessage(workflow, &p, now)
+			if owner == nil && w.HasArrived() && delivered[p.Workflow] > 0 { // its delivery has been counted too
+				delivered[p.Workflow]--
+				workflow.InFlight--
+			}
 		}
 	})
 	queued := r.Table.CountQueued() // after Each, so that a message that a worker takes meanwhile does not count twice
