@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -124,7 +125,7 @@ func (s *Server) Acquire(ctx context.Context) error {
 	if server.TLSConfig, err = s.config.tls(); err != nil {
 		return fmt.Errorf("http: certificate: %w", err)
 	}
-	listener, err := listen(ctx, s.config.Address)
+	listener, err := need.Listen(ctx, s.config.Address)
 	if err != nil {
 		return fmt.Errorf("http: address %s: %w; choose a free port, at an address of this machine", s.config.Address, err)
 	}

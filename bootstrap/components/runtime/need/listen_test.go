@@ -1,4 +1,4 @@
-package httpserver
+package need
 
 import (
 	"errors"
@@ -20,12 +20,12 @@ func TestListenWaitsForThePort(t *testing.T) {
 		}
 		address := taken.Addr().String()
 		began := time.Now()
-		if _, err := listen(t.Context(), address); !oserr.AddressInUse(err) || time.Since(began) != portPatience {
+		if _, err := Listen(t.Context(), address); !oserr.AddressInUse(err) || time.Since(began) != portPatience {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		opened := make(chan error)
 		go func() {
-			listener, err := listen(t.Context(), address)
+			listener, err := Listen(t.Context(), address)
 			if err == nil {
 				err = listener.Close()
 			}
@@ -35,7 +35,7 @@ func TestListenWaitsForThePort(t *testing.T) {
 		if err := errors.Join(taken.Close(), <-opened); err != nil {
 			t.Error(err)
 		}
-		if _, err := listen(t.Context(), "nowhere"); err == nil || !strings.Contains(err.Error(), "missing port") {
+		if _, err := Listen(t.Context(), "nowhere"); err == nil || !strings.Contains(err.Error(), "missing port") {
 			t.Errorf("an address that is none: %v", err)
 		}
 	})
