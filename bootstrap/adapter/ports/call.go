@@ -27,7 +27,8 @@ type Call struct {
 	Memory   *Memory
 	// ReportLoss is component.LossReporter.ReportLoss. It is set for Consumer.Open.
 	ReportLoss func()
-	// Annotate adds a note to the history of a message. It is set for Consumer.Open if the workflow has a history.
+	// Annotate adds a note to the history of a message. It is set for Consumer.Open and for the steps of a worker, if the workflow has a
+	// history.
 	Annotate func(messageID, text string)
 	// Draining is set for Consumer.Receive in a workflow that is stopping. The consumer returns the messages that it has read ahead, and
 	// after those an error.

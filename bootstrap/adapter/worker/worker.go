@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/profiler"
@@ -64,6 +65,10 @@ func (w *worker) renew() {
 	w.ctx, w.cancel = context.WithCancel(ports.WithCall(budget.With(w.loop.ctx, w.memory), func(c *ports.Call) {
 		c.Retrying, c.Answer, c.RetriesServices = w.triesAgain, w.answer, w.loop.Workflow.Config.Retry.Services
 		c.Cluster, c.PlanWait, c.Queues = w.loop.term.Cluster, w.planWait, w.loop.term.Queues
+		c.Annotate = nil
+		if w.loop.Workflow.Config.History != spec.HistoryOff {
+			c.Annotate = w.loop.term.Annotate
+		}
 	}))
 }
 
