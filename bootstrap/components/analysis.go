@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/accepted"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/internal/configerr"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -105,6 +106,9 @@ func (a *analyzer) source(file string) document.Source {
 func (a *analyzer) env(s *steptree.Step) component.Env {
 	env := a.common
 	env.Path, env.Step, env.AllNodes, env.MayStream, env.Own = s.Path, s.ID, s.AllNodes, s.MayStream, s.Own
+	if env.Own == nil && s.Accepted != 0 {
+		env.Own = accepted.Scope(s.Accepted)
+	}
 	if position := s.Position(); position != "" { // it is in the keys of messages that began with an older format version
 		env.Step = s.Root().ID + position
 	}
@@ -239,6 +243,9 @@ func (a *analyzer) traits(s *steptree.Step) (traits ports.Traits) {
 		traits, inside = ports.Traits{Catches: true, Streams: s.Type != steptree.Switch, OnlyResponds: true, Uses: a.files.contents(s.Node)}, s.Branches
 	case s.Definition != nil:
 		traits = a.declaredTraits(s)
+		if s.Kind != profiler.KindConsumer && s.Accepted&ports.RiskUnconfirmed != 0 { // it may change what the step sends; see package accepted
+			traits.Uses += " unconfirmed"
+		}
 	default:
 		traits = a.benthosTraits(s)
 	}

@@ -40,6 +40,8 @@ var conformanceRuns = map[string]string{
 	"kafka producer":       "connectors/kafka/main_test.go TestBroker",
 	"memory_cache service": "steps/memorycache/memorycache_test.go TestConformance",
 	"message_id service":   "steps/messageid/conformance_test.go TestConformance",
+	"mllp consumer":        "connectors/mllp/consumer_test.go TestConsumerConformance",
+	"mllp producer":        "connectors/mllp/producer_test.go TestProducerConformance",
 	"next_number service":  "steps/nextnumber/nextnumber_test.go TestConformance",
 	"pgp_decrypt service":  "formats/pgp/pgp_test.go TestConformance",
 	"pgp_encrypt service":  "formats/pgp/pgp_test.go TestConformance",

@@ -52,7 +52,7 @@ func TestEveryBuiltinProducerDeclaresItsChecks(t *testing.T) {
 	wanted := map[string]map[string]checks{ // by type and options
 		"kafka": {"{}": {keysByPath: true}, "{transactional-id: a}": {claim: true}},
 		"all":   neither, "amqp": neither, "file": neither, "fs": neither, "ftp": neither, "http": neither, "http_client": neither,
-		"jetstream": neither, "queue": neither, "reply": neither, "s3": neither, "sftp": neither, "smtp": neither, "sql": neither, "subprocess": neither,
+		"jetstream": neither, "mllp": neither, "queue": neither, "reply": neither, "s3": neither, "sftp": neither, "smtp": neither, "sql": neither, "subprocess": neither,
 	}
 	for _, definition := range components.Builtin() {
 		name := definition.Spec.Name

@@ -22,6 +22,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mail"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mllp"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/queue"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/sql"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/subprocess"
@@ -60,7 +61,7 @@ func Builtin() []component.Definition { return append(bridged(), nativeTypes(nil
 func bridged() []component.Definition {
 	connectors := slices.Concat(
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), httppoll.Components(), jetstream.Components(),
-		kafka.Components(), mail.Components(), s3.Components(), sftp.Components(), sql.Components(),
+		kafka.Components(), mail.Components(), mllp.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
 	services := slices.Concat(
 		javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), nextnumber.Components(), pgp.Components(),

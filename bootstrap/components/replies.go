@@ -23,7 +23,7 @@ func (a *analyzer) unsentReplies(specs iter.Seq[ports.Spec]) (refusals, warnings
 		}
 		traits := s.traits()
 		refusedByLoader := traits.OnlyResponds && s.Previous != nil
-		if replies := traits.Responds || traits.Answers; !replies || refusedByLoader || consumer.traits().Forgets {
+		if replies := traits.Responds || traits.Answers; !replies || refusedByLoader || a.sendsReplies(consumer) {
 			continue
 		}
 		fault := s.Fault(s.Node.Line, "the consumer %s cannot send a reply, so its sender would get nothing; remove the reply, "+
@@ -35,4 +35,20 @@ func (a *analyzer) unsentReplies(specs iter.Seq[ports.Spec]) (refusals, warnings
 		}
 	}
 	return refusals, warnings
+}
+
+// sendsReplies reports whether the sender of a consumer waits, and can get more than an acknowledgement.
+func (a *analyzer) sendsReplies(consumer tree) bool {
+	if !consumer.traits().Forgets {
+		return false
+	}
+	if consumer.Definition == nil {
+		return true
+	}
+	instance, _ := a.specimen(consumer.Step) // Check has reported the errors
+	if instance == nil {
+		return true
+	}
+	_, onlyAcknowledges := instance.Component.(interface{ SendsNoReply() })
+	return !onlyAcknowledges
 }

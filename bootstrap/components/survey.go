@@ -20,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -284,6 +285,9 @@ func (a *analyzer) listeners(http *yaml.Node, file string, specs iter.Seq[ports.
 		}
 	}
 	for _, s := range a.leaves(specs) {
+		if address := document.Value(s.Options, "address"); address != nil && need.IsPortClaim(a.declared(s).Claim) {
+			found = append(found, listener{benthos.Listener{Address: address.Value, Line: address.Line}, a.source(s.File), s.Kind.String()})
+		}
 		for _, l := range benthos.Listeners(s.Node) {
 			if l.Network == "tcp" {
 				found = append(found, listener{l, a.source(s.File), s.Kind.String()})

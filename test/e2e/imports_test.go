@@ -509,6 +509,12 @@ var importRules = []importRule{
 		why:      "a core is pure: listings and results in, the next mail and its id out",
 	},
 	{
+		packages: []string{"bootstrap/components/connectors/mllp/ack"},
+		ours:     []string{"bootstrap/components/formats/hl7/er7"},
+		std:      noIO,
+		why:      "a core is pure: headers and outcomes in, acknowledgements out",
+	},
+	{
 		packages: []string{"bootstrap/components/connectors/mail/..."},
 		ours:     []string{"bootstrap/components/connectors/mail/...", "plugins/component/...", "bootstrap/internal/oauthtoken"},
 		third: []string{

@@ -34,7 +34,7 @@ func TestRecipes(t *testing.T) {
 		"edi-orders": tryEDIOrders, "edi-997": tryEDIAcknowledgement,
 		"workbook": tryWorkbook, "price-list": tryPriceList,
 		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,
-		"ordered-calls": tryOrderedCalls, "large-buffer": tryLargeBuffer,
+		"admissions": tryAdmissions, "ordered-calls": tryOrderedCalls, "large-buffer": tryLargeBuffer,
 		"stock-levels": tryStockLevels, "joiners-leavers": tryJoinersLeavers, "table-copy": tryTableCopy,
 		"bulk-api": tryBulkAPI, "awaited-export": tryAwaitedExport, "lookup-service": tryLookupService,
 		"api-lookup": tryAPILookup, "find-or-create": tryFindOrCreate,

@@ -33,7 +33,7 @@ func destinationOf(kind string, config *component.Config) string {
 		switch option.Name {
 		case "url":
 			words = append(words, PublicURL(config.String(option.Name)))
-		case "bucket", "directory", "path", "queue", "subject", "table", "topic":
+		case "address", "bucket", "directory", "path", "queue", "subject", "table", "topic":
 			words = append(words, config.String(option.Name))
 		}
 	})

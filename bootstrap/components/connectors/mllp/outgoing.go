@@ -1,0 +1,64 @@
+package mllp
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mllp/ack"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mllp/frame"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/hl7/er7"
+)
+
+// outgoing is a part as it is sent.
+type outgoing struct {
+	frame     []byte
+	controlID string
+	// confirms is set if the message requests a positive acknowledgement.
+	confirms bool
+}
+
+// prepare returns why no receiver could take some content as one message, or its frame.
+func prepare(content []byte) (outgoing, error) {
+	message, err := er7.Parse(content)
+	if err != nil {
+		return outgoing{}, fmt.Errorf("%w; send one HL7 message, as format_hl7 writes it or records: hl7 reads it", err)
+	}
+	if err := frame.Check(content); err != nil {
+		return outgoing{}, err
+	}
+	wire, err := onWire(content, message)
+	if err != nil {
+		return outgoing{}, err
+	}
+	header, err := ack.ReadHeader(wire)
+	if err != nil {
+		return outgoing{}, err
+	}
+	if header.ControlID() == "" {
+		return outgoing{}, errors.New("MSH-10 is empty, so no acknowledgement could name the message; give it a control id")
+	}
+	return outgoing{frame: frame.Wrap(wire), controlID: header.ControlID(), confirms: header.Request().Confirms()}, nil
+}
+
+// onWire returns a message that begins with MSH and ends its segments with CR, as receivers require. One that has this form is not changed.
+func onWire(content []byte, message *er7.Message) (wire []byte, err error) {
+	converts, n := message.Syntax.Ending != "\r", 0
+	for segment := range message.Segments() {
+		n++
+		if n > 1 && segment.ID() == "MSH" {
+			return nil, fmt.Errorf("segment %d is a second MSH; split the content into messages, as records: hl7 does", n)
+		}
+		if !converts {
+			continue
+		}
+		if bytes.IndexByte(segment.Raw, '\r') >= 0 {
+			return nil, fmt.Errorf("segment %d contains a CR, which would end it at the receiver; end all segments alike", n)
+		}
+		wire = append(append(wire, segment.Raw...), '\r')
+	}
+	if !converts {
+		return content[message.Header.Offset:], nil
+	}
+	return wire, nil
+}
