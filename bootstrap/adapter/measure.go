@@ -79,6 +79,9 @@ func countMessage(w *health.Workflow, p *inflight.Progress, now time.Time) {
 	if i := slices.IndexFunc(w.Steps, func(s health.Step) bool { return s.ID == p.At }); i > 0 {
 		w.Steps[i].Waiting++
 	}
+	if p.At == w.Steps[len(w.Steps)-1].ID && (w.Load.Gathers || p.Due.After(now)) {
+		w.FillsBatch = true
+	}
 	switch load, age := &w.Load, ageAt(now, cmp.Or(p.Due, p.Received)); {
 	case p.Due.After(now):
 		load.Planned++
@@ -128,6 +131,7 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	w := health.Workflow{
 		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress, Progressed: progress > 0,
 		InFlight: u.stats.Queued(), Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
+		Filtered: u.stats.Outflow.Filtered(), LastDelivery: u.stats.Outflow.LastDelivered(),
 		RemovedUnread: u.stats.LossAfter(now.Add(-health.LossWindow)),
 		Load: health.Load{
 			Repeated: s.Account.Repeated, Returned: s.Returned, Restarts: s.Restarts, Waits: s.PlannedWaits,
@@ -177,11 +181,13 @@ func healthState(s State) health.State {
 	}
 }
 
-// LastMessages returns when each workflow last received a message, or the zero time. It may also be called after Close.
-func (a *Adapter) LastMessages() map[string]time.Time {
-	last := map[string]time.Time{}
+// Traffic returns that of each workflow. It may also be called after Close.
+func (a *Adapter) Traffic() map[string]health.Traffic {
+	last := map[string]health.Traffic{}
 	for _, u := range a.units() {
-		last[u.shown.Load().Config.ID] = u.stats.LastMessage()
+		last[u.shown.Load().Config.ID] = health.Traffic{
+			Arrived: u.stats.LastMessage(), Delivered: u.stats.Outflow.LastDelivered(), Undelivered: u.stats.Outflow.LastUndelivered(),
+		}
 	}
 	return last
 }

@@ -256,4 +256,5 @@ func (b *builder) addSource(w *worker.Workflow, handlers []*errorHandler) {
 		s.Sender = flow.SenderWaits
 	}
 	w.Policy.Source, w.Policy.Responds, w.Policy.StoresQueries = s, ack.Responds, cfg.Legacy.StoresFailedQueries
+	w.Policy.InvalidIsFailure = cfg.Legacy.InvalidRequestsDegradeHealth
 }

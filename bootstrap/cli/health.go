@@ -149,6 +149,21 @@ func printBacklogs(w io.Writer, h *controlv1.Health, queues []*controlv1.QueueSt
 	}
 }
 
+// printUndelivered names the workflows that have turned requests away or filtered messages.
+func printUndelivered(w io.Writer, h *controlv1.Health) {
+	for _, f := range h.GetWorkflows() {
+		if f.TurnedAway > 0 {
+			fmt.Fprintf(w, "%s/%s requests turned away: %d\n", f.Channel, f.Id, f.TurnedAway)
+		}
+		if f.Filtered > 0 {
+			fmt.Fprintf(w, "%s/%s messages filtered: %d\n", f.Channel, f.Id, f.Filtered)
+		}
+	}
+	if n := h.GetTurnedAway(); n > 0 {
+		fmt.Fprintf(w, "requests turned away before they reached a workflow: %d\n", n)
+	}
+}
+
 func verdictTone(verdict string) tone {
 	return map[string]tone{"ok": good, "degraded": warn, "failing": bad}[verdict]
 }

@@ -102,6 +102,7 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 		return err
 	}
 	printBacklogs(w, s.Health, mastersQueues(s))
+	printUndelivered(w, s.Health)
 	printPeers(w, s, verbose)
 	printMatrix(w, s, verbose)
 	if verbose || slices.ContainsFunc(s.Plugins, func(p *controlv1.PluginStatus) bool { return p.State != node.PluginRunning || p.Attached }) {

@@ -148,6 +148,9 @@ func (b builder) producer(s *steptree.Step) (producer ports.Producer, err error)
 	if err != nil {
 		return nil, err
 	}
+	if !s.Routes && (s.Parent != nil || s.Preparation() != nil) {
+		producer = route.Destination{Producer: producer, Removes: b.removes(s)}
+	}
 	if preparation := s.Preparation(); preparation != nil {
 		if !isStrict(s) {
 			preparation.Errors = ports.ErrorsPass

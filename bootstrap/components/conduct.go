@@ -78,6 +78,26 @@ func hasReceiver(leaf *steptree.Step) bool {
 	return !slices.Contains([]string{"drop", "reject", "reply", "sync_response"}, leaf.Type)
 }
 
+// removes reports whether a part that ends at a leaf counts as filtered. That is so for a drop or a reply beside a leaf that does more.
+// A producer that can only drop is the intended end of its workflow.
+func (a *analyzer) removes(leaf *steptree.Step) bool {
+	const drops, replies, delivers = 0, 1, 2
+	rank := func(s *steptree.Step) int {
+		switch {
+		case hasReceiver(s), slices.ContainsFunc(slices.Collect(s.All), func(inner *steptree.Step) bool { return inner.Kind == profiler.KindService && a.writes(inner) }):
+			return delivers
+		case s.Type == "reply", s.Type == "sync_response":
+			return replies
+		}
+		return drops
+	}
+	own, root := rank(leaf), leaf
+	for root.Parent != nil && root.Parent.Kind == profiler.KindProducer {
+		root = root.Parent
+	}
+	return own < delivers && slices.ContainsFunc(root.Leaves(), func(other *steptree.Step) bool { return rank(other) > own })
+}
+
 func writingStep(s *steptree.Step) ports.WritingStep {
 	if s.Label != "" {
 		return ports.WritingStep{Name: s.Name, Label: s.ID}

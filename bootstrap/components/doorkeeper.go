@@ -42,7 +42,7 @@ func (a *analyzer) doorkeeper(spec ports.Spec) *doorkeeper {
 	for _, path := range benthos.Paths(benthos.KindInput, s.Node) {
 		server := a.servers.shared
 		if files := strings.Split(path.TLS, "\n"); path.Address != "" {
-			server = addresses.Server(path.Address, a.inDir(files[0]), a.inDir(files[1]), a.inDir(files[2]), a.common.Logger)
+			server = addresses.Server(path.Address, a.inDir(files[0]), a.inDir(files[1]), a.inDir(files[2]), a.common)
 		}
 		if server != nil && !slices.Contains(d.servers, server) {
 			d.servers = append(d.servers, server)

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -60,7 +61,7 @@ func (a *analyzer) readHTTP(file string, written *yaml.Node, before *servers) []
 	a.secrets.Learn(node)
 	options := component.Parse(httpserver.Options, component.FromYAML(node), a.common.Dir)
 	settings := httpserver.ReadConfig(options)
-	settings.Logger = a.common.Logger
+	settings.Logger, settings.Requests = a.common.Logger, problem.For(a.common).Requests()
 	a.servers.settings, a.servers.shared = adapterfile.Canonical(node)+a.files.contents(node), before.shared
 	if before.settings != a.servers.settings {
 		a.servers.shared = httpserver.New(settings, a.servers.mux) // Faulty settings do as well for checking the rest.

@@ -69,6 +69,12 @@ func workflowCleared(v Verdict, former Reason) bool {
 		return t.Observed >= LossWindow
 	case RecentFailures:
 		return t.Observed >= FailureWindow
+	case TurnedAway, RequestsInvalid: // the next master inherits the evidence
+		return true
+	case NothingDelivered: // it also disappears when the messages stop
+		if !t.LastDelivery.After(former.Since) && slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Code == Silence && r.Workflow == t.ID }) {
+			return false
+		}
 	}
 	stalled := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Code == Stalled && r.Workflow == t.ID })
 	flows := len(t.where(func(w *Workflow) bool { return w.InFlight > 0 && !w.Progressed })) == 0 && (t.Progressed || warm && t.waiting() == 0)

@@ -20,6 +20,8 @@ type Expectation struct {
 	Days []time.Weekday
 	// Zone is nil for UTC.
 	Zone *time.Location
+	// Filtered is set if a message meets the expectation by its arrival. Otherwise one must also be delivered.
+	Filtered bool
 }
 
 // TimeOfDay is a reading of the wall clock, in minutes after 00:00. As the end of a window, 0 is the midnight that ends the day.

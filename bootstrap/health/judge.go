@@ -46,6 +46,9 @@ func Judge(o Observations) Verdict {
 	for i := range v.Workflows {
 		v.Reasons = append(v.Reasons, o.workflow(&v.Workflows[i])...)
 	}
+	if ofMaster { // without the master's report, the copy of the lockouts may be outdated
+		v.Reasons = append(v.Reasons, o.lockouts(v.Workflows)...)
+	}
 	for _, r := range o.reports() {
 		v.Reasons = append(v.Reasons, slices.DeleteFunc(nodeReasons(&r, r.Node == view.Master), func(reason Reason) bool { return v.mayShare(reason, r.Time) })...)
 	}

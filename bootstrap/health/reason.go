@@ -76,6 +76,13 @@ const (
 	QueueStranded   = "queue-stranded"
 )
 
+// The codes for traffic that is not delivered.
+const (
+	NothingDelivered = "nothing-delivered"
+	TurnedAway       = "turned-away"
+	RequestsInvalid  = "requests-invalid"
+)
+
 // Reason is one reason why the verdict is not OK. Its texts are shown without a login and are sent to chat services, so they must
 // contain neither secrets nor the content of a message.
 type Reason struct {
@@ -109,6 +116,8 @@ func (r Reason) Key() string {
 type Board struct {
 	// Senders is shared by the consumers that check logins.
 	Senders Senders
+	// Requests is shared by the HTTP ports.
+	Requests Requests
 
 	mu       sync.Mutex
 	bySource map[string][]Reason // guarded by mu

@@ -27,6 +27,8 @@ type Report struct {
 	Variables Variables `json:",omitzero"`
 	// HandedOver is the last term that this node has ended at an operator's request, or empty.
 	HandedOver string
+	// TurnedAway counts the requests that this node has turned away before they reached a workflow.
+	TurnedAway uint64 `json:",omitempty"`
 	// Problems are the reasons on the node's Board.
 	Problems []Reason
 }
@@ -143,8 +145,13 @@ type Workflow struct {
 	PollLimit int `json:",omitempty"`
 	// Refused is the result of Senders.Refused.
 	Refused uint64 `json:",omitempty"`
+	// TurnedAway is the result of Requests.TurnedAway. Filtered counts the messages whose parts have all been removed.
+	TurnedAway, Filtered uint64 `json:",omitempty"`
 	// LastMessage is when the newest message arrived, or zero.
 	LastMessage time.Time
+	// LastDelivery is Traffic.Delivered. FillsBatch is set while a message waits at the producer for a batch.
+	LastDelivery time.Time `json:",omitzero"`
+	FillsBatch   bool      `json:",omitempty"`
 	// Steps are the consumer, the services and the producer.
 	Steps []Step
 }
@@ -229,9 +236,12 @@ type Observations struct {
 	Own Report
 	// Others are the recent reports of other nodes.
 	Others []Report
-	// Limits and Arrivals are keyed by the id of the workflow.
-	Limits   map[string]Limits
-	Arrivals map[string]Arrival
+	// Limits, Arrivals and Deliveries are keyed by the id of the workflow.
+	Limits     map[string]Limits
+	Arrivals   map[string]Arrival
+	Deliveries map[string]Deliveries
+	// Lockouts are those of the whole cluster, the oldest first.
+	Lockouts []Lockout
 }
 
 func (o *Observations) reports() []Report { return append([]Report{o.Own}, o.Others...) }

@@ -18,6 +18,44 @@ const (
 // KnownSenders has, for the path of each consumer, the digests of the senders that it has accepted, each with the last day of that since 1970.
 type KnownSenders map[string]map[uint32]int64
 
+// add keeps the most recent senders. The digest breaks ties, so that all nodes keep the same ones.
+func (k *KnownSenders) add(consumer string, sender uint32, day int64) {
+	if *k == nil {
+		*k = KnownSenders{}
+	}
+	days := (*k)[consumer]
+	if days == nil {
+		days = map[uint32]int64{}
+		(*k)[consumer] = days
+	}
+	days[sender] = max(days[sender], day)
+	if len(days) > maxSenders {
+		delete(days, slices.MinFunc(slices.Collect(maps.Keys(days)), func(a, b uint32) int {
+			return cmp.Or(cmp.Compare(days[a], days[b]), cmp.Compare(a, b))
+		}))
+	}
+}
+
+func (k *KnownSenders) merge(other KnownSenders) {
+	for consumer, days := range other {
+		for sender, day := range days {
+			k.add(consumer, sender, day)
+		}
+	}
+}
+
+// recent forgets the senders that have long been absent, and returns a copy of the others.
+func (k *KnownSenders) recent(now time.Time) KnownSenders {
+	copied := KnownSenders{}
+	for consumer, days := range *k {
+		maps.DeleteFunc(days, func(_ uint32, day int64) bool { return day < dayOf(now)-senderDays })
+		if len(days) > 0 {
+			copied[consumer] = maps.Clone(days)
+		}
+	}
+	return copied
+}
+
 // Senders records whose logins and signatures the consumers of a node accept and refuse. The monitor shares the known senders with the
 // other nodes and stores them, because credentials often change with a restart. The zero value is empty. It is safe for concurrent use.
 type Senders struct {
@@ -33,24 +71,7 @@ func dayOf(t time.Time) int64 { return t.Unix() / (24 * 60 * 60) }
 func (s *Senders) Accept(consumer string, sender uint32, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.addLocked(consumer, sender, dayOf(now))
-}
-
-// addLocked keeps the most recent senders. The digest breaks ties, so that all nodes keep the same ones.
-func (s *Senders) addLocked(consumer string, sender uint32, day int64) {
-	if s.known == nil {
-		s.known = KnownSenders{}
-	}
-	if s.known[consumer] == nil {
-		s.known[consumer] = map[uint32]int64{}
-	}
-	days := s.known[consumer]
-	days[sender] = max(days[sender], day)
-	if len(days) > maxSenders {
-		delete(days, slices.MinFunc(slices.Collect(maps.Keys(days)), func(a, b uint32) int {
-			return cmp.Or(cmp.Compare(days[a], days[b]), cmp.Compare(a, b))
-		}))
-	}
+	s.known.add(consumer, sender, dayOf(now))
 }
 
 // Refuse counts a refused request, and reports whether the consumer has accepted its sender before.
@@ -76,23 +97,12 @@ func (s *Senders) Refused(workflow string) uint64 {
 func (s *Senders) Merge(other KnownSenders) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for consumer, days := range other {
-		for sender, day := range days {
-			s.addLocked(consumer, sender, day)
-		}
-	}
+	s.known.merge(other)
 }
 
 // Known forgets the senders that have long been absent, and returns a copy of the others.
 func (s *Senders) Known(now time.Time) KnownSenders {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	copied := KnownSenders{}
-	for consumer, days := range s.known {
-		maps.DeleteFunc(days, func(_ uint32, day int64) bool { return day < dayOf(now)-senderDays })
-		if len(days) > 0 {
-			copied[consumer] = maps.Clone(days)
-		}
-	}
-	return copied
+	return s.known.recent(now)
 }

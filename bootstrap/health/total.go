@@ -60,7 +60,8 @@ func (t *Total) add(w *Workflow) {
 		t.State = Running
 	}
 	t.AttemptsFail, t.PlannedBacklog = t.AttemptsFail || w.AttemptsFail, max(t.PlannedBacklog, w.PlannedBacklog)
-	t.Refused += w.Refused
+	t.Refused, t.TurnedAway, t.Filtered = t.Refused+w.Refused, t.TurnedAway+w.TurnedAway, t.Filtered+w.Filtered
+	t.LastDelivery, t.FillsBatch = later(t.LastDelivery, w.LastDelivery), t.FillsBatch || w.FillsBatch
 	t.PollLimit = max(t.PollLimit, w.PollLimit)
 	t.DivertedForGood = t.DivertedForGood || w.DivertedForGood
 	t.Observed, t.Progressed = min(t.Observed, w.Observed), t.Progressed || w.Progressed

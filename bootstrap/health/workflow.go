@@ -11,6 +11,9 @@ import (
 // disconnectedAfter is how long a step may be without a connection before that is a reason.
 const disconnectedAfter = 10 * time.Second
 
+// timeLayout formats the times of an Expectation.
+const timeLayout = "Mon 2006-01-02 15:04:05 MST"
+
 // workflow judges a workflow. A stopped or stalled workflow also has a backlog, old messages and no arrivals; these consequences are left
 // out, so that one fault is one reason.
 func (o *Observations) workflow(t *Total) []Reason {
@@ -21,7 +24,11 @@ func (o *Observations) workflow(t *Total) []Reason {
 	stalled := o.stalled(t, limits)
 	reasons := slices.Concat(failures(t), stopped(t), stalled)
 	if t.State == Running && len(stalled) == 0 {
-		reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), pollLimit(t), o.silence(t, limits.Expect))
+		unmet := o.silence(t, limits.Expect)
+		if len(unmet) == 0 {
+			unmet = o.undelivered(t, limits)
+		}
+		reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), pollLimit(t), unmet)
 		t.Stalling = limits.StalledAfter > 0 && (t.Stalled > 0 || t.AttemptsFail)
 	}
 	for i := range reasons {
@@ -182,14 +189,13 @@ func (o *Observations) silence(t *Total, expect *Expectation) []Reason {
 	if !missed {
 		return nil
 	}
-	const layout = "Mon 2006-01-02 15:04:05 MST"
 	zone := cmp.Or(expect.Zone, time.UTC)
-	last := "none has arrived since " + arrival.Since.In(zone).Format(layout) + ", when the expectation was set"
+	last := "none has arrived since " + arrival.Since.In(zone).Format(timeLayout) + ", when the expectation was set"
 	if !arrival.Last.IsZero() {
-		last = "the last one arrived on " + arrival.Last.In(zone).Format(layout)
+		last = "the last one arrived on " + arrival.Last.In(zone).Format(timeLayout)
 	}
 	return []Reason{{
-		Code: Silence, Level: Failing, Since: due, Text: "expected a message by " + due.In(zone).Format(layout) + "; " + last,
+		Code: Silence, Level: Failing, Since: due, Text: "expected a message by " + due.In(zone).Format(timeLayout) + "; " + last,
 		Remedy: "Check that the sender is running, and that it delivers to the place and under the name that the consumer expects.",
 	}}
 }

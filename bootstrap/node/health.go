@@ -125,7 +125,7 @@ type monitored struct {
 	searched atomic.Pointer[releaseHealth]
 
 	mu sync.Mutex
-	// latest is the adapter that Arrivals has read last; guarded by mu.
+	// latest is the adapter that Traffic has read last; guarded by mu.
 	latest *adapter.Adapter
 }
 
@@ -158,23 +158,21 @@ func (m *monitored) Workflows() []health.Workflow {
 	return adapter.Measure(m.runner.engine.Adapter(), m.runner.shared.adapter())
 }
 
-func (m *monitored) Arrivals() map[string]time.Time {
+func (m *monitored) Traffic() map[string]health.Traffic {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	previous := m.latest
 	m.latest = m.runner.engine.Adapter()
-	arrivals := map[string]time.Time{}
+	traffic := map[string]health.Traffic{}
 	for _, a := range slices.Compact([]*adapter.Adapter{previous, m.latest, m.runner.shared.adapter()}) {
 		if a == nil {
 			continue
 		}
-		for workflow, last := range a.LastMessages() {
-			if !last.Before(arrivals[workflow]) {
-				arrivals[workflow] = last
-			}
+		for workflow, last := range a.Traffic() {
+			traffic[workflow] = traffic[workflow].Merge(last)
 		}
 	}
-	return arrivals
+	return traffic
 }
 
 func (m *monitored) Limits() map[string]health.Limits { return m.release().limits }

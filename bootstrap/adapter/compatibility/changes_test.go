@@ -72,7 +72,7 @@ func TestChangesAreComplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := Node{File: Base, Workflows: []WorkflowFacts{
-		{ID: "a", Components: []*yaml.Node{&everything}, Services: true, Calculates: true, TakesRequests: true}, {ID: "b", AllNodes: true, SetsRemember: true, SetsChanges: true},
+		{ID: "a", Components: []*yaml.Node{&everything}, Services: true, Calculates: true, TakesRequests: true, Expects: true}, {ID: "b", AllNodes: true, SetsRemember: true, SetsChanges: true},
 	}}
 	node.Quorum = true
 	lines := Changes(node)

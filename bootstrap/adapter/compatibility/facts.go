@@ -39,6 +39,8 @@ type WorkflowFacts struct {
 	PassesErrors, AllNodes bool
 	// TakesRequests is set if the consumer is an HTTP server, or contains one.
 	TakesRequests bool
+	// Expects is set if the workflow has the setting health.expect.
+	Expects bool
 	// SetsWindow, SetsRestart, SetsRemember and SetsChanges are set if the workflow has the settings window, restart, remember and changes.
 	SetsWindow, SetsRestart, SetsRemember, SetsChanges bool
 }

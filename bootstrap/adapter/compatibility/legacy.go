@@ -150,6 +150,10 @@ type Legacy struct {
 
 	// StrangersDegradeHealth reports three wrong signatures in a row, whoever has sent them.
 	StrangersDegradeHealth bool
+	// ExpectsOnlyArrivals makes true the default of expect.filtered.
+	ExpectsOnlyArrivals bool
+	// InvalidRequestsDegradeHealth stores or reports a request that a validation refuses, although its sender gets the reason.
+	InvalidRequestsDegradeHealth bool
 	// DifferingVariablesAreHealthy makes it a notice, and no reason, that nodes have different credentials or source addresses.
 	DifferingVariablesAreHealthy bool
 
@@ -199,6 +203,8 @@ type EngineLegacy struct {
 	ForgetsIDsAtLimit, StoresFailedQueries, NoReserves, LateAgentFails bool
 	UnmarkedEqualRequests, KeepsFailedChanges                          bool
 
+	InvalidRequestsDegradeHealth bool
+
 	NoReadAhead, RewritesAccepted, RetriesAtFailedStep, KeysIgnoreMetadata, StartsOverAfterWrite bool
 }
 
@@ -209,6 +215,7 @@ func (l Legacy) Engine() EngineLegacy {
 		NoReadAhead: l.NoReadAhead, RewritesAccepted: l.RewritesAccepted, RetriesAtFailedStep: l.RetriesAtFailedStep,
 		KeysIgnoreMetadata: l.KeysIgnoreMetadata, StartsOverAfterWrite: l.StartsOverAfterWrite, LateAgentFails: l.LateAgentFails,
 		UnmarkedEqualRequests: l.UnmarkedEqualRequests, KeepsFailedChanges: l.KeepsFailedChanges,
+		InvalidRequestsDegradeHealth: l.InvalidRequestsDegradeHealth,
 	}
 }
 

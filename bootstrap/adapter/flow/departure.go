@@ -36,7 +36,7 @@ func (m *Message) leave(why error) { departure{m, Outcome{Kind: Left, Err: why}}
 // returnToSource gives a failed message back to its source. If a receiver may have it and the source delivers it again under the same id,
 // the mirror keeps the entry, so that the next produce is marked.
 func (d departure) returnToSource() {
-	d.note(NoteReturned, d.outcome.Err)
+	d.emit(Note{Kind: NoteReturned, Err: d.outcome.Err, Invalid: validationOf(d.Message, d.outcome.Err).isExplained()})
 	d.awaitAny(Pause{Kind: BeforeReturn}, func(e Event) {
 		switch {
 		case d.facts.Dropping:

@@ -75,7 +75,7 @@ func (d diversion) offer(handlers []Handler, i int, all error) {
 			next(f)
 		}
 		s := &sending{Message: d.Message, producer: h.ID, onError: h, handler: i, cause: f, refused: refused, taken: func() {
-			d.emit(Note{Kind: NoteOnError, Step: f.Step, Err: f.Err, Text: h.Path})
+			d.emit(Note{Kind: NoteOnError, Step: f.Step, Err: f.Err, Text: h.Path, Invalid: validation{d.Message, f}.endsAtOnError()})
 			d.count(PartOnError, d.parts)
 			d.taken(Outcome{Kind: OnError, Err: f})
 		}}

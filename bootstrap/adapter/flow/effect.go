@@ -121,6 +121,8 @@ type (
 		Text      string
 		Attempts  int
 		Duplicate bool
+		// Invalid is set with NoteOnError and NoteReturned for an invalid request whose sender gets the reason; see validation.go.
+		Invalid bool
 	}
 )
 

@@ -45,7 +45,7 @@ func (m *Message) noteFailure(f *Failure) {
 // fail gives the undelivered rest of a message to its on-errors.
 func (m *Message) fail(f *Failure) {
 	m.noteFailure(f)
-	if isFailedQuery(m) {
+	if endsWithSender(m, f) {
 		departure{m, Outcome{Kind: Returned, Err: f}}.endQuery()
 		return
 	}

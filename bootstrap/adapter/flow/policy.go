@@ -50,6 +50,8 @@ type Policy struct {
 	HoldOnTakeover, DropOnTakeover bool
 	// StoresQueries is set if a failed query waits for an operator like any other message; see query.go.
 	StoresQueries bool
+	// InvalidIsFailure is set if an invalid request is treated like any other failure; see validation.go.
+	InvalidIsFailure bool
 	// MaxTakeovers is how many masters may crash with a message before it is suspect; 0 is any number.
 	MaxTakeovers int
 	// Writers has those of each service, and then those of the producer.

@@ -8,13 +8,14 @@ import (
 )
 
 // A query is a request that only asks for something, such as a GET. If it fails before it has written anything, its sender gets the error,
-// and the store does not get the message: an operator's retry could reach nobody.
+// and the store does not get the message: an operator's retry could reach nobody. The same holds for a request that a schema refuses.
 
-// isFailedQuery reports whether that applies to a message that has just failed. An on-error in the adapter file gets queries too.
-func isFailedQuery(m *Message) bool {
+// endsWithSender reports whether that applies to a message that has just failed. An on-error in the adapter file gets queries too.
+func endsWithSender(m *Message, f *Failure) bool {
 	p := m.policy
-	senderGetsError := m.origin.query && m.origin.isWaitedFor() && p.Source.Sender == SenderWantsResult
-	if !senderGetsError || p.StoresQueries || !p.Errors.UntilSuccess || m.facts.Failing {
+	needsNoStore := m.origin.query && !p.StoresQueries || validation{m, f}.needsNoStore()
+	senderGetsError := m.origin.isWaitedFor() && p.Source.Sender == SenderWantsResult
+	if !needsNoStore || !senderGetsError || !p.Errors.UntilSuccess || m.facts.Failing {
 		return false
 	}
 	called := p.Services[:min(m.writes.Services, len(p.Services))]

@@ -73,6 +73,8 @@ type Call struct {
 	// Notes and Writes are set for a producer, and Writes.Parts also for a service with side effects.
 	Notes  Notes
 	Writes Writes
+	// Reach is set for the producer of a workflow.
+	Reach *Reach
 	// Progress is set for the producer of a workflow if it does not remove duplicates, and the message has several parts. It may be nil.
 	Progress Progress
 	// Claims has the names that such steps have given to the parts, in this attempt at least. It may be nil.

@@ -30,7 +30,9 @@ func (r *reader) health(v values, path string) health.Limits {
 	} else {
 		limits.MaxBacklog = int64(r.number(own, path, "max-backlog", int(limits.MaxBacklog), 1, maxThrottle))
 	}
-	limits.Expect = r.expectation(own["expect"], path+".expect")
+	// A list without changes delivers nothing.
+	mayFilter := v[SettingChanges] != nil || r.compatibility.Legacy().ExpectsOnlyArrivals
+	limits.Expect = r.expectation(own["expect"], path+".expect", mayFilter)
 	return limits
 }
 
@@ -43,15 +45,19 @@ func (r *reader) healthLimit(v values, path, key string, standard time.Duration)
 	return scalar(r, v, path, key, standard, want, within(time.ParseDuration, time.Second, maxHealthLimit))
 }
 
-// expectation returns nil for every: off.
-func (r *reader) expectation(n *yaml.Node, path string) *health.Expectation {
-	v := r.mapping(n, path, "every", "by", "from", "until", "days", "zone")
+// expectation returns nil for every: off. mayFilter is the default of filtered.
+func (r *reader) expectation(n *yaml.Node, path string, mayFilter bool) *health.Expectation {
+	v := r.mapping(n, path, "every", "by", "from", "until", "days", "zone", "filtered")
 	if v == nil {
 		return nil
 	}
 	e := &health.Expectation{
 		Every: r.healthLimit(v, path, "every", 0), Deadline: v["by"] != nil,
 		From: r.timeOfDay(v, path, "from"), Until: r.timeOfDay(v, path, "until"), Days: r.days(v, path), Zone: r.zone(v, path),
+		Filtered: mayFilter,
+	}
+	if v["filtered"] != nil {
+		e.Filtered = r.flag(v, path, "filtered")
 	}
 	switch {
 	case e.Deadline == (v["every"] != nil):

@@ -139,7 +139,7 @@ func (c *Config) LevelFacts(imported func(*yaml.Node) string, calculates func(*y
 			PassesErrors: w.Producer.Errors == ports.ErrorsPass || w.Producer.Errors == ports.ErrorsAsBenthos,
 			AllNodes:     w.AllNodes, SetsWindow: w.Window != 0, SetsRestart: w.Restart == restarts[w.ID], SetsRemember: w.Remember > 0,
 			TakesRequests: w.Consumer.Type == "http" || strings.Contains(Canonical(w.Consumer.Node), "http_server"),
-			SetsChanges:   w.Consumer.Changes != nil,
+			SetsChanges:   w.Consumer.Changes != nil, Expects: w.Health.Expect != nil,
 		}
 		for _, component := range components {
 			workflow.Components = append(workflow.Components, component, &yaml.Node{Value: imported(component)})

@@ -23,6 +23,7 @@ type Workflow struct {
 	Idle    Idle
 	Returns Returns
 	Lag     Lag
+	Outflow Outflow
 
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
 	returned, refused, plannedWaits, distinctReceived, distinctFailed             atomic.Uint64
@@ -55,7 +56,7 @@ type Counts struct {
 	// DistinctReceived and DistinctFailed are Received and Failed without the redeliveries of messages that went back to their source,
 	// and without the retries of failed messages.
 	DistinctReceived, DistinctFailed uint64
-	// Diverted messages went to an on-error producer or back to their source after a failure.
+	// Diverted messages went to an on-error producer or back to their source after a failure. Invalid requests do not count.
 	Diverted uint64
 	// Of those that went back to their source, Refused have failed because of their content, and Returned for another reason.
 	Returned, Refused uint64
@@ -177,9 +178,14 @@ func (w *Workflow) Observe(id string, n *flow.Note) {
 	case flow.NoteRepeat:
 		w.duplicates.Add(1)
 	case flow.NoteOnError:
-		w.diverted.Add(1)
+		if !n.Invalid {
+			w.diverted.Add(1)
+		}
 	case flow.NoteReturned:
 		w.Returns.Add(id)
+		if n.Invalid {
+			break
+		}
 		w.diverted.Add(1)
 		if component.IsContent(n.Err) {
 			w.refused.Add(1)

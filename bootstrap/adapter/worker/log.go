@@ -18,6 +18,7 @@ func (t *task) note(n *flow.Note) {
 		l.Workflow.Stats.Observe(t.id, n)
 	}
 	t.timing.work.Observe(n)
+	t.countOutflow(n.Kind)
 	switch n.Kind {
 	case flow.NoteProduced:
 		l.produceFailures.Store(0)

@@ -122,6 +122,7 @@ func (t *task) apply(effect flow.Effect) {
 		l.Workflow.Stats.Count(e.Fate, e.Parts)
 		if e.Fate == flow.PartProduced {
 			l.Workflow.Stats.CountNewParts(t.accepted.countNew(e.Parts))
+			t.countProduced()
 		}
 	case flow.Note:
 		t.note(&e)
@@ -149,6 +150,8 @@ func (t *task) closeSpan(e flow.Close) {
 		t.timing.stopWork(e.Failed)
 		if e.Left {
 			l.order.messageLeft()
+		} else {
+			t.countEnd()
 		}
 	case flow.SpanProduce:
 		t.timing.watch.Stop(&t.producer.Probe, t.timing.produceStart, e.Failed)

@@ -173,7 +173,7 @@ func (p *write) describe(c *ports.Call) {
 		return
 	}
 	c.Claims, c.Writes.Parts = c.Writes.Parts, p.partWrites()
-	c.Step = p.written.forProducer()
+	c.Step, c.Reach = p.written.forProducer(), &p.outflow.reach
 	if p.loop.slots != nil {
 		c.Gathering = &gathering{worker: p.worker, messageID: p.id, persistent: p.order.Persistent}
 	}

@@ -79,6 +79,7 @@ type task struct {
 	group    groupMember
 	accepted acceptedWrites
 	written  stepWrites
+	outflow  outflow
 	settler  settler
 	progress progress
 	timing   timing

@@ -31,8 +31,8 @@ type Node interface {
 	Status(ctx context.Context) *controlv1.StatusResponse
 	// Workflows returns the counters and gauges of the workflows that the node is responsible for. It does not block.
 	Workflows() []health.Workflow
-	// Arrivals returns when each workflow last received a message on this node, also in a term that has just ended.
-	Arrivals() map[string]time.Time
+	// Traffic returns that of each workflow on this node, also in a term that has just ended.
+	Traffic() map[string]health.Traffic
 	// Limits returns the limits of each workflow of the adapter file. The caller does not change them.
 	Limits() map[string]health.Limits
 	CertificateFiles() []CertificateFile
@@ -115,8 +115,10 @@ type Monitor struct {
 	// arrivals, stalls and the notifier's ledger are the shared state.
 	stalls   stallRecords
 	arrivals map[string]health.Arrival
-	notifier *notify.Machine
-	harmless harmlessTakeover
+	// deliveries is shared as arrivals is.
+	deliveries map[string]health.Deliveries
+	notifier   *notify.Machine
+	harmless   harmlessTakeover
 	// failures has the last error of each destination that is down.
 	failures map[string]error
 	// informed is when the verdict was last complete.
@@ -133,7 +135,7 @@ func New(node Node, options Options) *Monitor {
 	m := &Monitor{
 		node: node, options: options, share: make(chan struct{}, 1), save: make(chan struct{}, 1), notifier: notify.New(config),
 		meters: meters{}, others: map[string]received{}, arrivals: map[string]health.Arrival{}, failures: map[string]error{}, informed: time.Now(),
-		stalls: stallRecords{}, changes: newChangeLog(time.Now()),
+		stalls: stallRecords{}, deliveries: map[string]health.Deliveries{}, changes: newChangeLog(time.Now()),
 	}
 	m.incidents = newIncidents(&m.options)
 	m.load()
@@ -220,5 +222,8 @@ func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time)
 		m.recordArrivalsLocked(now)
 	}
 	others := m.recentLocked(now, time.Duration(status.GetPatienceNanos()))
-	return health.Observations{Own: *own, Others: others, Limits: m.node.Limits(), Arrivals: m.arrivals}
+	return health.Observations{
+		Own: *own, Others: others, Limits: m.node.Limits(), Arrivals: m.arrivals, Deliveries: m.deliveries,
+		Lockouts: m.options.Problems.Requests.Lockouts(now),
+	}
 }

@@ -43,6 +43,7 @@ type fakeNode struct {
 	monitor  *Monitor
 	stop     func()
 	last     time.Time
+	filtered time.Time
 	finished uint64
 }
 
@@ -125,10 +126,10 @@ func (n *fakeNode) Workflows() []health.Workflow {
 	return []health.Workflow{{ID: "orders", State: health.Running, InFlight: n.waiting, Finished: n.finished, Progressed: n.finished > 0}}
 }
 
-func (n *fakeNode) Arrivals() map[string]time.Time {
+func (n *fakeNode) Traffic() map[string]health.Traffic {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return map[string]time.Time{"orders": n.last}
+	return map[string]health.Traffic{"orders": health.Traffic{Arrived: n.last, Delivered: n.last}.Merge(health.Traffic{Arrived: n.filtered, Undelivered: n.filtered})}
 }
 
 func (*fakeNode) Limits() map[string]health.Limits {
@@ -193,6 +194,50 @@ func TestStateSurvivesATakeover(t *testing.T) {
 			p.after(time.Minute, "silence opened by b")
 			p.deliver()
 			p.after(time.Minute, "silence opened by b, silence resolved by a")
+		})
+	}
+}
+
+func TestMissingDeliveriesOutlastATakeover(t *testing.T) {
+	t.Parallel()
+	for _, keyed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t, keyed, !keyed)
+			filter := func() { p.locked(func() { p.nodes[p.master].filtered = time.Now() }) }
+			time.Sleep(time.Minute)
+			p.deliver()
+			p.after(6*time.Minute, "")
+			filter()
+			p.after(time.Minute, "")
+			p.locked(func() { p.master = "b" })
+			p.after(3*time.Minute, "")
+			p.after(time.Minute, "nothing-delivered opened by b")
+			p.deliver()
+			p.after(time.Minute, "nothing-delivered opened by b, nothing-delivered resolved by b")
+		})
+	}
+}
+
+func TestLockoutOutlastsATakeover(t *testing.T) {
+	t.Parallel()
+	for _, keyed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t, keyed, !keyed)
+			partner := health.Request{Port: "port 80", Workflow: "orders", Sender: 1}
+			a, b := &p.nodes["a"].monitor.options.Problems.Requests, &p.nodes["b"].monitor.options.Problems.Requests
+			a.Accept(partner, time.Now())
+			for range health.MostRefusals - 1 {
+				a.TurnAway(partner, "405", time.Now())
+			}
+			p.after(time.Minute, "")
+			p.locked(func() { p.master = "b" })
+			p.after(time.Minute, "")
+			b.TurnAway(partner, "405", time.Now())
+			p.after(time.Minute, "turned-away opened by b")
+			p.locked(func() { p.master = "a" })
+			p.after(time.Minute, "turned-away opened by b")
+			a.Accept(partner, time.Now())
+			p.after(time.Minute, "turned-away opened by b, turned-away resolved by a")
 		})
 	}
 }

@@ -29,6 +29,7 @@ func (m *Monitor) step(status *controlv1.StatusResponse) []notify.Notification {
 		m.informed = now
 	} else if now.Sub(m.informed) > reportLifetime {
 		clear(m.arrivals) // they are outdated, and would be mistaken for silence after a takeover
+		clear(m.deliveries)
 	}
 	if len(m.options.Destinations) == 0 {
 		return nil

@@ -11,9 +11,11 @@ import (
 func healthProto(o *health.Observations, v health.Verdict) *controlv1.Health {
 	out := &controlv1.Health{Verdict: v.Level.String(), Partial: v.Partial, Reasons: reasonsProto(v.Reasons), Notices: reasonsProto(v.Notices)}
 	for i := range v.Workflows {
-		out.Workflows = append(out.Workflows, workflowProto(&v.Workflows[i], o.Arrivals[v.Workflows[i].ID]))
+		id := v.Workflows[i].ID
+		out.Workflows = append(out.Workflows, workflowProto(&v.Workflows[i], o.Arrivals[id], o.Deliveries[id]))
 	}
 	for _, r := range append([]health.Report{o.Own}, o.Others...) {
+		out.TurnedAway += r.TurnedAway
 		for _, d := range r.Disks {
 			out.Disks = append(out.Disks, &controlv1.DiskHealth{Node: r.Node, Path: text(d.Path), FreeBytes: d.Free, TotalBytes: d.Total})
 		}
@@ -35,11 +37,12 @@ func reasonsProto(reasons []health.Reason) (out []*controlv1.HealthReason) {
 	return out
 }
 
-func workflowProto(t *health.Total, arrival health.Arrival) *controlv1.WorkflowHealth {
+func workflowProto(t *health.Total, arrival health.Arrival, deliveries health.Deliveries) *controlv1.WorkflowHealth {
 	out := &controlv1.WorkflowHealth{
 		Id: t.ID, Channel: t.Channel, Nodes: t.Nodes, Backlog: t.Backlog, InFlight: t.InFlight, OldestAgeNanos: int64(t.Oldest),
 		StalledNanos: int64(t.Stalled), LastMessageUnixNano: max(unixNano(t.LastMessage), unixNano(arrival.Last)), Refused: t.Refused,
 		PlannedBacklog: t.PlannedBacklog,
+		TurnedAway:     t.TurnedAway, Filtered: t.Filtered, LastDeliveryUnixNano: max(unixNano(t.LastDelivery), unixNano(deliveries.Last)),
 	}
 	for i, s := range t.Steps {
 		if i == 0 {

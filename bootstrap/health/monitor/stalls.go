@@ -83,7 +83,9 @@ func (m *Monitor) measureLocked(now time.Time) {
 	m.sampled, m.own.Workflows = now, m.node.Workflows()
 	for i := range m.own.Workflows {
 		m.own.Workflows[i].Refused = m.options.Problems.Senders.Refused(m.own.Workflows[i].ID)
+		m.own.Workflows[i].TurnedAway = m.options.Problems.Requests.TurnedAway(m.own.Workflows[i].ID)
 	}
+	m.own.TurnedAway = m.options.Problems.Requests.TurnedAway("")
 	m.meters.measure(m.own.Workflows, limits, inherited, now)
 	m.changes.record(m.own.Workflows, now)
 	if leads {

@@ -16,12 +16,15 @@ import (
 // state is what must survive takeovers and restarts. Copies are merged, so their order does not matter. They travel in three ways: in the
 // exchanges, in the mirror, which also works without a key file, and in a file of each node.
 //
-// It is empty unless the node has destinations, or a workflow has an expectation, has stalled or checks logins, and an empty state is not stored.
+// It is empty unless the node has destinations, or a workflow has an expectation, has stalled or takes requests, and an empty state is not stored.
 type state struct {
 	Ledger   notify.Ledger             `json:"ledger,omitzero"`
 	Arrivals map[string]health.Arrival `json:"arrivals,omitempty"`
 	Stalls   stallRecords              `json:"stalls,omitempty"`
 	Senders  health.KnownSenders       `json:"senders,omitempty"`
+
+	Deliveries map[string]health.Deliveries `json:"deliveries,omitempty"`
+	Requests   health.RequestRecords        `json:"requests,omitzero"`
 }
 
 const (
@@ -30,14 +33,24 @@ const (
 )
 
 func (m *Monitor) stateLocked() state {
-	return state{Ledger: m.notifier.Ledger, Arrivals: m.arrivals, Stalls: m.stalls, Senders: m.options.Problems.Senders.Known(retention.Now(notify.Retention))}
+	now := retention.Now(notify.Retention)
+	return state{
+		Ledger: m.notifier.Ledger, Arrivals: m.arrivals, Stalls: m.stalls, Senders: m.options.Problems.Senders.Known(now),
+		Deliveries: m.deliveries, Requests: m.options.Problems.Requests.Records(now),
+	}
 }
 
 func (m *Monitor) mergeLocked(other state) {
 	m.notifier.Ledger.Merge(other.Ledger, retention.Now(notify.Retention))
 	limits := m.node.Limits()
 	m.options.Problems.Senders.Merge(other.Senders)
+	m.options.Problems.Requests.Merge(other.Requests)
 	m.stalls.merge(other.Stalls, limits)
+	for workflow, deliveries := range other.Deliveries {
+		if limits[workflow].WatchesDeliveries() {
+			m.deliveries[workflow] = m.deliveries[workflow].Merge(deliveries)
+		}
+	}
 	for workflow, arrival := range other.Arrivals {
 		if limits[workflow].Expect != nil {
 			m.arrivals[workflow] = m.arrivals[workflow].Merge(arrival)
@@ -45,14 +58,19 @@ func (m *Monitor) mergeLocked(other state) {
 	}
 }
 
-// recordArrivalsLocked notes the newest message of each workflow with an expectation. The record begins when a node first runs the workflow.
+// recordArrivalsLocked notes the traffic of each workflow with an expectation. The record begins when a node first runs the workflow.
 func (m *Monitor) recordArrivalsLocked(now time.Time) {
 	limits := m.node.Limits()
 	maps.DeleteFunc(m.arrivals, func(workflow string, _ health.Arrival) bool { return limits[workflow].Expect == nil })
-	for workflow, last := range m.node.Arrivals() {
+	maps.DeleteFunc(m.deliveries, func(workflow string, _ health.Deliveries) bool { return !limits[workflow].WatchesDeliveries() })
+	for workflow, last := range m.node.Traffic() {
 		_, runs := m.meters[workflow]
-		if limits[workflow].Expect != nil && (runs || !last.IsZero()) {
-			m.arrivals[workflow] = m.arrivals[workflow].Merge(health.Arrival{Since: now.Round(0), Last: last})
+		if limits[workflow].Expect == nil || !runs && last.Arrived.IsZero() {
+			continue
+		}
+		m.arrivals[workflow] = m.arrivals[workflow].Merge(health.Arrival{Since: now.Round(0), Last: last.Arrived})
+		if limits[workflow].WatchesDeliveries() {
+			m.deliveries[workflow] = m.deliveries[workflow].Merge(health.Deliveries{Since: now.Round(0), Last: last.Delivered, Undelivered: last.Undelivered})
 		}
 	}
 }

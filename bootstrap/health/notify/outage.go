@@ -23,7 +23,7 @@ const (
 // symptoms are the codes that an outage of a workflow can cause.
 var symptoms = []string{
 	health.Stalled, health.WorkflowStopped, health.Disconnected, health.RecentFailures, health.OldMessage, health.Backlog, health.Silence,
-	"connection-test", "unfit", "polls-fail", "passed-over", "program-failed",
+	health.NothingDelivered, "connection-test", "unfit", "polls-fail", "passed-over", "program-failed",
 }
 
 // IsSymptom reports whether an outage of its workflow can cause a reason.
@@ -105,7 +105,7 @@ func (o *workflowOutage) continues(former health.Reason) bool {
 
 // aftermathOf returns how long a symptom is attributed to an outage that has been resolved. delay is Config.Delay.
 func aftermathOf(r health.Reason, delay time.Duration) time.Duration {
-	if r.Code == "unfit" || r.Code == health.Silence { // nothing has to drain
+	if r.Code == "unfit" || r.Code == health.Silence || r.Code == health.NothingDelivered { // nothing has to drain
 		return max(delay, probeLag)
 	}
 	return aftermath

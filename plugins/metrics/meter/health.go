@@ -18,6 +18,10 @@ var (
 	stalledFor  = desc("workflow_stalled_seconds", "The time without progress while messages wait.", workflowLabels...)
 	lastMessage = desc("last_message_timestamp_seconds", "When the last message arrived.", workflowLabels...)
 
+	lastDelivery = desc("last_delivery_timestamp_seconds", "When a receiver last accepted a part of a message.", workflowLabels...)
+	filtered     = desc("messages_filtered_total", "Messages of which nothing was delivered, because every part was removed.", workflowLabels...)
+	turnedAway   = desc("requests_turned_away_total", "HTTP requests that were turned away. The labels are empty for those that reached no workflow.", workflowLabels...)
+
 	diskFree          = desc("disk_free_bytes", "The free space on the disk of this node's data.dir.")
 	diskSize          = desc("disk_size_bytes", "The size of that disk.")
 	certificateExpiry = desc("certificate_expiry_timestamp_seconds", "When a certificate that this node uses expires.", "file")
@@ -40,7 +44,9 @@ func healthMetrics(s *controlv1.StatusResponse, leads bool) []prometheus.Metric 
 	if leads || s.GetAlone() {
 		for _, w := range named(h.GetWorkflows(), (*controlv1.WorkflowHealth).GetId) {
 			out = append(out, waitingMetrics(w)...)
+			out = append(out, deliveryMetrics(w)...)
 		}
+		out = append(out, counter(turnedAway, h.GetTurnedAway(), "", ""))
 	}
 	if i := slices.IndexFunc(h.GetDisks(), func(d *controlv1.DiskHealth) bool { return d.GetNode() == s.GetNodeId() }); i >= 0 {
 		out = append(out, gauge(diskFree, float64(h.GetDisks()[i].GetFreeBytes())), gauge(diskSize, float64(h.GetDisks()[i].GetTotalBytes())))
@@ -48,6 +54,18 @@ func healthMetrics(s *controlv1.StatusResponse, leads bool) []prometheus.Metric 
 	own := slices.DeleteFunc(slices.Clone(h.GetCertificates()), func(c *controlv1.CertificateHealth) bool { return c.GetNode() != s.GetNodeId() })
 	for _, c := range named(own, (*controlv1.CertificateHealth).GetFile) {
 		out = append(out, gauge(certificateExpiry, seconds(c.GetNotAfterUnixNano()), text(c.GetFile())))
+	}
+	return out
+}
+
+func deliveryMetrics(w *controlv1.WorkflowHealth) []prometheus.Metric {
+	labels := []string{text(w.GetId()), text(w.GetChannel())}
+	out := []prometheus.Metric{counter(filtered, w.GetFiltered(), labels...)}
+	if w.GetId() != "" { // the empty labels are taken
+		out = append(out, counter(turnedAway, w.GetTurnedAway(), labels...))
+	}
+	if w.GetLastDeliveryUnixNano() != 0 {
+		out = append(out, gauge(lastDelivery, seconds(w.GetLastDeliveryUnixNano()), labels...))
 	}
 	return out
 }

@@ -99,6 +99,7 @@ var workflowSettings = []component.Option{
 		{Name: "expect", Type: component.TypeObject, Doc: "When messages are expected: every so often, or by a time of day.", Options: []component.Option{
 			{Name: "every", Type: TypeAny}, {Name: "by", Type: component.TypeString}, {Name: "from", Type: component.TypeString},
 			{Name: "until", Type: component.TypeString}, {Name: "days", Type: component.TypeStrings}, {Name: "zone", Type: component.TypeString},
+			{Name: "filtered", Type: component.TypeBool, Doc: "A message meets the expectation even if nothing of it is delivered."},
 		}},
 	}},
 	{Name: "history", Type: component.TypeString, Choices: []string{"events", "payloads", "off", "steps"}, Doc: "What the history keeps of each message."},

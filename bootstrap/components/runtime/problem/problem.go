@@ -66,6 +66,20 @@ func (r Reporter) place() (workflow, step string) {
 	return "", ""
 }
 
+// Workflow returns the id of the component's workflow, or "".
+func (r Reporter) Workflow() string {
+	workflow, _ := r.place()
+	return workflow
+}
+
+// Requests returns the record of the node's HTTP ports. It is nil for the zero Reporter.
+func (r Reporter) Requests() *health.Requests {
+	if r.board == nil {
+		return nil
+	}
+	return &r.board.Requests
+}
+
 // Accept records that the component has accepted the credentials of a sender.
 func (r Reporter) Accept(sender uint32) {
 	if r.board != nil {

@@ -165,6 +165,8 @@ func (p Prepared) Produce(ctx context.Context, batch ports.Batch) error {
 			failed[i] = fmt.Errorf("%s: processors: %w", p.Path, err)
 		} else if len(made[i]) > 0 {
 			kept = append(kept, i)
+		} else {
+			ports.CallOf(ctx).Reach.Remove()
 		}
 	}
 	if len(kept) > 0 {

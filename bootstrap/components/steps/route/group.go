@@ -62,7 +62,7 @@ func (s *Switch) chooseAll(group ports.Group) (attempts []*attempt, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.choose(a); group.Selective && slices.ContainsFunc(a.progress, func(p *progress) bool { return s.needsTurn(p.chosen) }) {
+		if s.choose(write.Context, a); group.Selective && slices.ContainsFunc(a.progress, func(p *progress) bool { return s.needsTurn(p.chosen) }) {
 			break
 		}
 		if c := a.choices; c.dirty && c.notes != nil {

@@ -87,7 +87,7 @@ func (s *Switch) Produce(ctx context.Context, batch ports.Batch) error {
 		if err != nil {
 			return err
 		}
-		s.choose(a)
+		s.choose(ctx, a)
 		if err := a.choices.commit(); err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (s *Switch) onlyResponded(batch ports.Batch) bool {
 }
 
 // choose binds each part to its branches, or fails it.
-func (s *Switch) choose(a *attempt) {
+func (s *Switch) choose(ctx context.Context, a *attempt) {
 	messages := a.batch.LendRange(0, a.batch.Parts(), message.WritesInside)
 	unreadable, checks := s.guard.Refusals(messages), executors(s.checks, messages)
 	for i, p := range a.progress {
@@ -142,6 +142,8 @@ func (s *Switch) choose(a *attempt) {
 		}
 		if a.bind(i, chosen); len(chosen) == 0 && err != nil {
 			a.failed[i] = component.Content(fmt.Errorf("%s: %w", s.step.Path, err))
+		} else if len(chosen) == 0 {
+			ports.CallOf(ctx).Reach.Remove()
 		}
 	}
 }

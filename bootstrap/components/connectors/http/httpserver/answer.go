@@ -25,9 +25,11 @@ func (e *Endpoint) answer(w http.ResponseWriter, request *http.Request, x *excha
 	_ = connection.SetWriteDeadline(time.Now().Add(writeTimeout)) // a test's recorder has none
 	defer onEnd(e.closing, func() { _ = connection.SetWriteDeadline(time.Now().Add(closingTimeout)) })()
 	if failure != nil {
+		visitOf(w).stage = stageAfter(failure)
 		e.fail(w, x.identity, failure)
 		return
 	}
+	visitOf(w).stage = stageReplied
 	switch r := x.response; {
 	case r == nil: // an empty 200
 	case r.err != nil:

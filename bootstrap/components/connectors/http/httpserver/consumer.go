@@ -32,7 +32,7 @@ type place struct {
 func (c *Consumer) serve(ctx context.Context, e *Endpoint) (*place, error) {
 	p, routes := &place{endpoint: e}, c.shared
 	if e.address != "" {
-		p.server, routes = c.addresses.server(ownServer(e.address, e.certFile, e.keyFile, e.clientCA), e.log)
+		p.server, routes = c.addresses.server(ownServer(e.address, e.certFile, e.keyFile, e.clientCA), e.log, e.problems.Requests())
 	}
 	handle := func(route Route, handler http.Handler) {
 		if e.address != "" && len(e.corsOrigins) > 0 {

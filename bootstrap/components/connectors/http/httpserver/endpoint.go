@@ -110,6 +110,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	defer e.serving.Done()
+	visitOf(w).endpoint = e
 	if !slices.Contains(e.verbs, request.Method) {
 		e.listMethods(w, request)
 		return

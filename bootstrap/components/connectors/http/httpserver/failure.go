@@ -71,6 +71,17 @@ func (e *Endpoint) fail(w http.ResponseWriter, request identity, failure error) 
 	http.Error(w, text+" (reference "+reference+")", status)
 }
 
+// stageAfter returns the stage of a request whose message has failed. The workflow has done nothing with one whose id is taken.
+func stageAfter(failure error) stage {
+	switch {
+	case errors.Is(failure, component.ErrIDReused), errors.Is(failure, ports.ErrOtherSender):
+		return stageOutside
+	case component.IsContent(failure) && ports.ReasonForSender(failure) != "":
+		return stageInvalid
+	}
+	return stageFailed
+}
+
 // reference returns a name for the failure of a request. It is the same for its repeats, on any node.
 func (i identity) reference() string {
 	seed := i.key + "\n" + i.digest

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -19,13 +20,9 @@ const (
 	codeSignaturesRefused = "signatures-refused"
 	// logRefusalsEvery is how often a refusal is logged. Anybody can send such requests.
 	logRefusalsEvery = 10 * time.Second
-	// A known sender is locked out after mostRefusals in a row, or if it is still refused longestRefusal after the first.
-	mostRefusals, longestRefusal = 5, 10 * time.Minute
 	// countBareEvery is how often a request without credentials counts. Some clients send each request so first, to get the challenge.
 	countBareEvery = time.Minute
-	// reportRefusalsFor is how long health reports a lockout after the last refusal.
-	reportRefusalsFor = time.Hour
-	// mostOfAnybody replaces mostRefusals with refusals.ofAnybody.
+	// mostOfAnybody replaces health.MostRefusals with refusals.ofAnybody.
 	mostOfAnybody = 3
 )
 
@@ -106,8 +103,8 @@ func (r *refusals) accept(request *http.Request) {
 	}
 }
 
-// refuse records a refusal. bare is set if the request has no well-formed credentials.
-func (r *refusals) refuse(request *http.Request, reason string, bare bool) {
+// refuse records a refusal, and returns the stage of the request. bare is set if the request has no well-formed credentials.
+func (r *refusals) refuse(request *http.Request, reason string, bare bool) stage {
 	sender, now := senderOf(request), time.Now()
 	known := r.problems.Refuse(sender)
 	if r.ofAnybody {
@@ -130,19 +127,23 @@ func (r *refusals) refuse(request *http.Request, reason string, bare bool) {
 		r.log.Warn("a request is refused for its "+r.option+"; if its sender is yours, check the option "+r.option,
 			"from", request.RemoteAddr, "reason", reason, "refused", r.total)
 	}
+	if known {
+		return stageLockedOut
+	}
+	return stageCredentials
 }
 
 func (r *refusals) isLockout(s streak) bool {
 	if r.ofAnybody {
 		return s.count >= mostOfAnybody
 	}
-	return s.count >= mostRefusals || s.last.Sub(s.first) >= longestRefusal
+	return s.count >= health.MostRefusals || s.last.Sub(s.first) >= health.LongestRefusal
 }
 
 func (r *refusals) reportLocked() {
 	p := r.problem
 	for _, s := range r.streaks {
-		if until := s.last.Add(reportRefusalsFor); r.isLockout(s) && until.After(p.Until) {
+		if until := s.last.Add(health.ReportRefusalsFor); r.isLockout(s) && until.After(p.Until) {
 			p.Until = until
 		}
 	}
@@ -165,9 +166,9 @@ func (e *Endpoint) checkLogin(w http.ResponseWriter, request *http.Request) bool
 		e.logins.accept(request)
 		return true
 	case request.Header.Get("Authorization") == "":
-		e.logins.refuse(request, "it has no header Authorization", true)
+		visitOf(w).stage = e.logins.refuse(request, "it has no header Authorization", true)
 	default:
-		e.logins.refuse(request, "its token or password does not match", false)
+		visitOf(w).stage = e.logins.refuse(request, "its token or password does not match", false)
 	}
 	e.askForLogin(w)
 	return false

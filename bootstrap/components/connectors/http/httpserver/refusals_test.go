@@ -41,7 +41,7 @@ func TestRefusals(t *testing.T) {
 				}
 				switch {
 				case sign == '.':
-					time.Sleep(longestRefusal)
+					time.Sleep(health.LongestRefusal)
 				case sign == '|':
 					known := board.Senders.Known(time.Now())
 					r, board = open()

@@ -4,6 +4,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,12 +16,15 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Config is what a Server is made from.
 type Config struct {
+	// Name identifies the port for health. It leaves out the host, which may differ between the nodes.
+	Name    string
 	Address string
 	// CertFile and KeyFile are for TLS; both or none.
 	CertFile, KeyFile string
@@ -29,6 +33,8 @@ type Config struct {
 	// ReadHeaderTimeout bounds how long a client may take for the head of a request, IdleTimeout how long for the next one.
 	ReadHeaderTimeout, IdleTimeout time.Duration
 	Logger                         *slog.Logger
+	// Requests, which may be nil, records what becomes of the requests.
+	Requests *health.Requests
 }
 
 const (
@@ -49,7 +55,7 @@ var Options = []component.Option{
 // ReadConfig converts the Options, and reports their errors to them.
 func ReadConfig(options *component.Config) Config {
 	config := Config{
-		Address:  options.String("address"),
+		Name: "adapter.http", Address: options.String("address"),
 		CertFile: options.Path("cert-file"), KeyFile: options.Path("key-file"), ClientCAFile: options.Path("client-ca-file"),
 		ReadHeaderTimeout: options.Duration("read-header-timeout"), IdleTimeout: options.Duration("idle-timeout"),
 	}
@@ -93,6 +99,7 @@ func (c *Config) tls() (*tls.Config, error) {
 type Server struct {
 	config  Config
 	handler http.Handler
+	port    *port
 
 	mu sync.Mutex
 	// users are how many have acquired it; server is set while there are any. Guarded by mu.
@@ -101,11 +108,13 @@ type Server struct {
 	served chan error
 	addr   net.Addr
 	silent *silent
+	open   *connections
 }
 
 // New opens nothing.
 func New(config Config, handler http.Handler) *Server {
-	return &Server{config: config, handler: limited(handler)}
+	p := &port{name: config.Name, requests: cmp.Or(config.Requests, &health.Requests{}), log: config.Logger}
+	return &Server{config: config, handler: limited(p.watch(handler)), port: p}
 }
 
 // Acquire lets it listen, if it does not yet. A port that is taken is waited for, for a moment, or until ctx ends.
@@ -116,9 +125,13 @@ func (s *Server) Acquire(ctx context.Context) error {
 		s.users++
 		return nil
 	}
-	quiet := &silent{connections: map[net.Conn]bool{}}
+	quiet, open := &silent{connections: map[net.Conn]bool{}}, &connections{port: s.port}
 	server := &http.Server{
-		Handler: s.handler, ReadHeaderTimeout: s.config.ReadHeaderTimeout, IdleTimeout: s.config.IdleTimeout, ConnState: quiet.note,
+		Handler: s.handler, ReadHeaderTimeout: s.config.ReadHeaderTimeout, IdleTimeout: s.config.IdleTimeout, ConnContext: open.begin,
+		ConnState: func(connection net.Conn, state http.ConnState) {
+			quiet.note(connection, state)
+			open.note(connection, state)
+		},
 	}
 	server.ErrorLog = slog.NewLogLogger(s.config.Logger.With("component", "http").Handler(), slog.LevelWarn)
 	var err error
@@ -137,7 +150,7 @@ func (s *Server) Acquire(ctx context.Context) error {
 		}
 		served <- server.Serve(listener)
 	}()
-	s.users, s.server, s.served, s.addr, s.silent = 1, server, served, listener.Addr(), quiet
+	s.users, s.server, s.served, s.addr, s.silent, s.open = 1, server, served, listener.Addr(), quiet, open
 	return nil
 }
 
@@ -158,6 +171,7 @@ func (s *Server) Release(ctx context.Context) error {
 	if s.users--; s.users > 0 {
 		return nil
 	}
+	s.open.ended.Store(true)
 	s.silent.end()
 	err := s.server.Shutdown(ctx)
 	if err != nil {

@@ -50,6 +50,6 @@ func (e *Endpoint) readSigned(w http.ResponseWriter, request *http.Request, memo
 
 func (e *Endpoint) refuseSignature(w http.ResponseWriter, request *http.Request, reason error) {
 	isWellFormed := errors.Is(reason, signature.ErrMismatch) || errors.Is(reason, signature.ErrUntimely)
-	e.signatures.refuse(request, reason.Error(), !isWellFormed)
+	visitOf(w).stage = e.signatures.refuse(request, reason.Error(), !isWellFormed)
 	http.Error(w, reason.Error(), http.StatusUnauthorized)
 }

@@ -22,6 +22,8 @@ func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	defer e.serving.Done()
+	v := visitOf(w)
+	v.endpoint = e
 	if !e.checkLogin(w, request) {
 		return
 	}
@@ -31,6 +33,8 @@ func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 	if err != nil {
 		return // the sender has been told
 	}
+	v.status, v.stage = http.StatusSwitchingProtocols, stageReplied
+	v.end()
 	socket.SetReadLimit(e.maxSize)
 	var once sync.Once
 	shut := func() { once.Do(func() { _ = socket.Close() }) }
