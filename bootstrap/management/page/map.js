@@ -42,7 +42,8 @@ const chainView = ({ key, wide, width, height, parts, links, path }) => drawing(
 const arrow = () => drawing('svg', { class: 'symbols', 'aria-hidden': 'true' },
   drawing('marker', { id: 'arrow', markerUnits: 'userSpaceOnUse', markerWidth: 8, markerHeight: 8, refX: 7, refY: 4, orient: 'auto' }, drawing('path', { d: 'M0 0L8 4L0 8z' })));
 
-const rateOf = (workflows) => rate(workflows.reduce((sum, w) => sum + (w.flow?.perSecond || 0), 0));
+// rateOf is empty while no master answers.
+const rateOf = (workflows) => workflows[0].flow && rate(workflows.reduce((sum, w) => sum + w.flow.perSecond, 0));
 
 // standing says how many of some workflows are in trouble.
 function standing(workflows) {
