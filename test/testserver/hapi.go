@@ -21,5 +21,8 @@ func HAPI(t testing.TB) []string {
 	if err := os.WriteFile(program, hapiProgram, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return []string{"java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libraries(t, "hapi", "connector-servers"), "*"), program}
+	return []string{
+		"java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dhapi.home=" + filepath.Dir(program), // it keeps a counter there
+		"-cp", filepath.Join(libraries(t, "hapi", "connector-servers"), "*"), program,
+	}
 }

@@ -59,13 +59,19 @@ func (h hospital) received(run string) []string {
 	return slices.DeleteFunc(lines[:len(lines)-1], func(line string) bool { return !strings.Contains(line, "|"+run+"-") })
 }
 
+// answers counts the positive acknowledgements of a run.
+func (h hospital) answers(run string) int {
+	text, _ := os.ReadFile(filepath.Join(h.dir, run+".answers")) // the sender may not have started yet
+	return strings.Count(string(text), "AA")
+}
+
 // awaitAnswers waits until the sender has so many answers, for as long as it gets any.
-func (h hospital) awaitAnswers(sender *testserver.Process, count int) {
+func (h hospital) awaitAnswers(run string, count int) {
 	for have := 0; have < count; {
 		h.eventually("the sender gets an answer", func() error {
 			before := have
-			if have = strings.Count(sender.Output(), "AA\n"); have == before {
-				return fmt.Errorf("it has %d: %.2000s", have, strings.ReplaceAll(sender.Output(), "AA\n", ""))
+			if have = h.answers(run); have == before {
+				return fmt.Errorf("it has %d", have)
 			}
 			return nil
 		})
@@ -77,7 +83,7 @@ var sendingTime = regexp.MustCompile(`MAIN\|\d+\|`)
 
 // count requires each message of a run once and in order, apart from a limited number of immediate repeats.
 func (h hospital) count(run string, sender *testserver.Process, mostRepeats int) {
-	h.awaitAnswers(sender, *mllpMessages)
+	h.awaitAnswers(run, *mllpMessages)
 	var resent, milliseconds int
 	h.eventually("the run ends", func() error {
 		if got := h.received(run); len(got) == 0 || !strings.Contains(got[len(got)-1], fmt.Sprintf("|%s-%d|", run, *mllpMessages-1)) {
@@ -142,7 +148,7 @@ adapter:
 		return sum
 	}
 	sender, _ = h.send("calm", floating4, *mllpMessages)
-	h.awaitAnswers(sender, *mllpMessages)
+	h.awaitAnswers("calm", *mllpMessages)
 	h.count("calm", sender, promotions()-1)
 
 	batch, before := (*mllpMessages+mllpBatches-1)/mllpBatches, promotions()
@@ -150,20 +156,20 @@ adapter:
 	for i := range mllpBatches - 1 {
 		master := h.settled()
 		release(i * batch)
-		h.awaitAnswers(sender, i*batch+batch/4)
+		h.awaitAnswers("faults", i*batch+batch/4)
 		isLost := i == 2
 		if isLost {
 			h.net.cut(master.ID)
 		}
 		master.Kill()
-		t.Logf("%s is killed after %d answers; with its machine: %v", master.ID, strings.Count(sender.Output(), "AA\n"), isLost)
-		h.awaitAnswers(sender, (i+1)*batch)
+		t.Logf("%s is killed after %d answers; with its machine: %v", master.ID, h.answers("faults"), isLost)
+		h.awaitAnswers("faults", (i+1)*batch)
 		h.leads(h.others(master))
 		h.net.mend(master.ID)
 		h.check(master.Start())
 	}
 	release((mllpBatches - 1) * batch)
-	h.awaitAnswers(sender, *mllpMessages)
+	h.awaitAnswers("faults", *mllpMessages)
 	h.count("faults", sender, promotions()-before)
 	for _, node := range h.Nodes {
 		if strings.Contains(node.Log.String(), "Doe") {

@@ -30,7 +30,7 @@ import java.util.concurrent.TimeUnit;
  * <p>"receive HOST PORT FILE" appends each message to the file, and then acknowledges it. If PID-5 is the name of a code, such as AR, the answer
  * has that code, and the error in PID-5.2.
  *
- * <p>"send HOST PORT FILE BATCH" sends the messages in order, and prints the code of each answer. Without an answer, it reconnects and repeats the
+ * <p>"send HOST PORT FILE BATCH" sends the messages in order, and appends the code of each answer to FILE.answers. Without an answer, it reconnects and repeats the
  * message with a new MSH-7. After each BATCH of messages it waits for a file FILE.N, where N is the number that it has sent.
  */
 public class Hapi {
@@ -86,6 +86,7 @@ public class Hapi {
 
     static void send(HapiContext context, String host, int port, String file, int batch) throws Exception {
         String[] lines = Files.readString(Path.of(file)).split("\n");
+        FileOutputStream answers = new FileOutputStream(file + ".answers", true);
         Connection connection = null;
         int repeats = 0;
         long began = System.nanoTime();
@@ -114,7 +115,7 @@ public class Hapi {
                     Thread.sleep(100);
                 }
             }
-            System.out.println(new Terser(answer).get("/MSA-1"));
+            answers.write((new Terser(answer).get("/MSA-1") + "\n").getBytes());
         }
         System.out.println("repeats " + repeats + " milliseconds " + (System.nanoTime() - began) / 1_000_000);
     }

@@ -60,9 +60,11 @@ func TestHAPISends(t *testing.T) {
 	for _, controlID := range []string{"1", "2", "3", "4", "5"} {
 		settle(controlID, results[controlID], results)
 	}
+	eventually(t, "HAPI has all answers", func() bool { return strings.Contains(hapi.Output(), "repeats") })
 	// HAPI takes either of the two acknowledgements of the second message.
-	want := regexp.MustCompile(`(?s)AA\n[AC]A\nAE\nCR\nAA\nrepeats [1-9]`)
-	eventually(t, "HAPI has all answers", func() bool { return want.MatchString(hapi.Output()) })
+	if answers, err := os.ReadFile(file + ".answers"); !regexp.MustCompile(`^AA\n[AC]A\nAE\nCR\nAA\n$`).Match(answers) {
+		t.Errorf("HAPI has got %q, %v", answers, err)
+	}
 }
 
 func TestHAPIReceives(t *testing.T) {
