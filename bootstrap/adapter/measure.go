@@ -43,10 +43,12 @@ func (a *Adapter) measureAll() []health.Workflow {
 	}
 	now, units := time.Now(), a.units()
 	all, byID := make([]health.Workflow, len(units)), map[string]*health.Workflow{}
-	blocked, delivered := map[string]bool{}, map[string]int64{}
+	blocked, delivered := map[string]bool{}, map[string]*health.Workflow{}
 	for i, u := range units {
 		all[i] = a.measure(u, now)
-		delivered[all[i].ID] = all[i].InFlight
+		if id := u.stats.Queued(); id != "" {
+			all[i].InFlight, delivered[id] = 1, &all[i]
+		}
 		a.measureBlocks(&all[i], blocked)
 		byID[all[i].ID] = &all[i]
 	}
@@ -60,8 +62,7 @@ func (a *Adapter) measureAll() []health.Workflow {
 		}
 		if workflow := byID[p.Workflow]; workflow != nil {
 			countMessage(workflow, &p, now)
-			if owner == nil && w.HasArrived() && delivered[p.Workflow] > 0 { // its delivery has been counted too
-				delivered[p.Workflow]--
+			if delivered[id] == workflow { // it was redelivered, and that delivery has been counted
 				workflow.InFlight--
 			}
 		}
@@ -130,7 +131,7 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	progress := u.stats.NewParts() + s.Produced + s.Filtered + s.Account.OnError + s.Account.Stored + s.Account.Dropped
 	w := health.Workflow{
 		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress, Progressed: progress > 0,
-		InFlight: u.stats.Queued(), Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
+		Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
 		Filtered: u.stats.Outflow.Filtered(), LastDelivery: u.stats.Outflow.LastDelivered(),
 		RemovedUnread: u.stats.LossAfter(now.Add(-health.LossWindow)),
 		Load: health.Load{

@@ -49,9 +49,6 @@ func (t *Table) Arrive(id string) {
 	})
 }
 
-// HasArrived reports whether the source has delivered an awaited message again, and no worker has taken that delivery yet.
-func (w *Waiting) HasArrived() bool { return w.arrived }
-
 // Settle ends a delivery, as ports.Delivery.Settle does.
 type Settle = func(ctx context.Context, failure error) error
 

@@ -39,7 +39,7 @@ type Workflow struct {
 	times    timeSlices
 	hour     lastHour
 	steps    steps
-	queued   atomic.Int64
+	queued   atomic.Pointer[string]
 	// lastMessage is when the newest message arrived, in Unix nanoseconds.
 	lastMessage atomic.Int64
 	// began is the time of the first Started, likewise.
@@ -115,11 +115,19 @@ func (w *Workflow) Delivered(id string, now time.Time) {
 	w.lastMessage.Store(now.UnixNano())
 }
 
-// Queue changes the number of delivered messages that wait for a worker.
-func (w *Workflow) Queue(change int64) { w.queued.Add(change) }
+// Queue records the delivered message that waits for a worker, until Dequeue. A workflow receives nothing else meanwhile.
+func (w *Workflow) Queue(id string) { w.queued.Store(&id) }
 
-// Queued returns that number.
-func (w *Workflow) Queued() int64 { return w.queued.Load() }
+// Dequeue ends that wait.
+func (w *Workflow) Dequeue() { w.queued.Store(nil) }
+
+// Queued returns the id of that message, or "".
+func (w *Workflow) Queued() string {
+	if id := w.queued.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
 
 // LastMessage returns when the source delivered the newest message, or the zero time.
 func (w *Workflow) LastMessage() time.Time {

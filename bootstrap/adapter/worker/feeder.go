@@ -152,8 +152,8 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 		return true
 	}
 	l.term.Table.Arrive(t.id)
-	l.Workflow.Stats.Queue(1)
-	defer l.Workflow.Stats.Queue(-1)
+	l.Workflow.Stats.Queue(t.id)
+	defer l.Workflow.Stats.Dequeue()
 	ctx := l.ctx
 	if l.Workflow.Policy.Source.Transient { // its message may be left as soon as waiting ones may
 		ctx = l.waiting
