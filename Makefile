@@ -224,8 +224,8 @@ connector-servers: $(CONNECTOR_SERVERS)
 # Every server passes the storage suite, and one of each protocol a counted relay. make soak-files runs the relays through the others.
 FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS|TestCollectedUploads/(vsftpd|Pure-FTPd|ProFTPD|MinIO)
 
-# A connector is named after its package. All formats count as one, and mixed has the end-to-end tests that no connector names.
-FORMATS        := ./bootstrap/components/formats/%
+# A connector is named after its package. All formats but Avro count as one, and mixed has the end-to-end tests that no connector names.
+FORMATS        := $(filter-out %/avro,$(filter ./bootstrap/components/formats/%,$(CONNECTOR_TESTS)))
 SERVED         := $(filter-out ./test/e2e/% $(OPERATIONS),$(sort $(CONNECTOR_TESTS)))
 CONNECTORS     := $(notdir $(filter-out $(FORMATS),$(SERVED))) formats mixed
 served-packages = $(filter $(if $(filter formats,$(1)),$(FORMATS),%/$(1)),$(SERVED))

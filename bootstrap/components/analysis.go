@@ -321,7 +321,7 @@ func isChosen(s *steptree.Step) bool { return s.Parent != nil && s.Parent.Choose
 // isSelfContained reports whether a service works on the message alone.
 func (a *analyzer) isSelfContained(s *steptree.Step) bool {
 	if s.Definition != nil {
-		return s.Definition.Spec.Capabilities.Pure
+		return s.Definition.Spec.Capabilities.Pure && !a.declared(s).ReadsOnly // the options can make it a lookup
 	}
 	return a.runtime.SelfContained(native.ForLinter(s.Node, s.Registered())) &&
 		!slices.ContainsFunc(s.Registered(), func(inner *steptree.Step) bool { return !a.isSelfContained(inner) })

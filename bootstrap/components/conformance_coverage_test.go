@@ -15,6 +15,8 @@ var conformanceRuns = map[string]string{
 	"all producer":         "steps/fanout/conformance_test.go TestConformance",
 	"amqp consumer":        "connectors/amqp/artemis_test.go testConsumerConformance",
 	"amqp producer":        "connectors/amqp/artemis_test.go testProducerConformance",
+	"avro service":         "formats/avro/service_test.go TestConformance",
+	"format_avro service":  "formats/avro/service_test.go TestConformance",
 	"cron consumer":        "connectors/cron/conformance_test.go TestConformance",
 	"file producer":        "conformance_wrapped_test.go TestFileConformance",
 	"format_csv service":   "conformance_test.go TestFormatCSVConformance",

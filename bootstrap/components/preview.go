@@ -38,9 +38,18 @@ var localServices = []string{"memory_cache", "next_number", "xsd", "xslt"}
 // do not count.
 func (f *Factory) HasEffects(s *steptree.Step) bool {
 	if s.Definition != nil {
-		return reachesOutside(s.Definition.Spec)
+		return reachesOutside(s.Definition.Spec) || f.analyzer.losesPurity(s)
 	}
 	return slices.ContainsFunc(f.runtime.WithResources(native.ForLinter(s.Node, s.Services)), f.types.hasEffects)
+}
+
+// losesPurity reports whether the options of a service that is declared pure make it use a server.
+func (a *analyzer) losesPurity(s *steptree.Step) bool {
+	if !s.Definition.Spec.Capabilities.Pure {
+		return false
+	}
+	instance, _ := a.specimen(s) // the check reports the errors
+	return instance != nil && !component.CapabilitiesOf(s.Definition.Spec, instance.Component).Pure
 }
 
 func reachesOutside(service component.Spec) bool {
@@ -171,7 +180,7 @@ type previewing struct {
 }
 
 // destinationOptions are shown although they are the same for all messages.
-var destinationOptions = []string{"directory", "bucket", "statement", "topic", "subject", "queue", "address", "name"}
+var destinationOptions = []string{"directory", "bucket", "statement", "topic", "subject", "queue", "address", "name", "registry"}
 
 // Produce implements component.Producer.
 func (p *previewing) Produce(ctx context.Context, parts []*component.Message) error {

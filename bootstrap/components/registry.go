@@ -33,6 +33,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/files/s3"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/sftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/avro"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/edi"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/fixed"
@@ -65,7 +66,7 @@ func bridged() []component.Definition {
 	)
 	services := slices.Concat(
 		javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), nextnumber.Components(), pgp.Components(),
-		reply.Components(),
+		reply.Components(), avro.Components(),
 	)
 	return append(slices.Concat(connectors, services, queue.Components()), produce.Definition(connectors), fanout.Definition())
 }

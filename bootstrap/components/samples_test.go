@@ -24,7 +24,8 @@ processor_resources: [{label: p, mapping: 'root.n = this.n + 1'}]`
 
 // sampleFiles are in the folder of the adapter.
 var sampleFiles = map[string]string{
-	"order.xsd": `<schema xmlns="http://www.w3.org/2001/XMLSchema"><element name="o"/></schema>`,
+	"order.avsc": `{"type": "record", "name": "o", "fields": [{"name": "n", "type": "long"}, {"name": "m", "type": "long", "default": 1}]}`,
+	"order.xsd":  `<schema xmlns="http://www.w3.org/2001/XMLSchema"><element name="o"/></schema>`,
 	"order.xsl": `<stylesheet version="1.0" xmlns="http://www.w3.org/1999/XSL/Transform"><output method="text"/><param name="size"/>
 <template match="/"><value-of select="concat(sum(//q), '/', $size)"/></template></stylesheet>`,
 }
@@ -51,6 +52,8 @@ func onJSON(options ...string) (samples []serviceSample) {
 
 var serviceSamples = map[string][]serviceSample{
 	"archive":        onJSON(`{format: json_array}`, `{format: lines}`, `{format: binary}`),
+	"avro":           {{options: `{schema: order.avsc}`, content: "\x02\x04"}},
+	"format_avro":    {{options: `{schema: order.avsc}`, content: `{"n":#}`}},
 	"benchmark":      onJSON(`{interval: 1h}`),
 	"bloblang":       onJSON(`root = this.list.sort()`),
 	"bounds_check":   onJSON(`{}`),

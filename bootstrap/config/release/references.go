@@ -37,6 +37,7 @@ const (
 var fileOptions = map[string]language{
 	"javascript.file": plain, "jolt.file": plain, "grok.pattern_paths": plain, "json_schema.schema_path": jsonSchema,
 	"xslt.stylesheet": xml, "xsd.schema": xml,
+	"avro.schema": plain, "avro.key-schema": plain, "format_avro.schema": plain, "format_avro.key-schema": plain,
 }
 
 // reference is the name of a file in a text.

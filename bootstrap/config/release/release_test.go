@@ -71,6 +71,8 @@ func TestWhatBelongsToARelease(t *testing.T) {
 		`try: [{xslt: {stylesheet: x/a.xsl}}]`:                            "x/a.xsl,x/b c.xsl,x/t.xml",
 		`xsd: {schema: a.xsd}`:                                            "a.xsd,x/b.xsd",
 		`json_schema: {schema_path: "file://./s/a.json"}`:                 "lib/t.json,s/a.json,s/b.json",
+		`avro: {schema: s/a.json, key-schema: s/b.json}`:                  "s/a.json,s/b.json",
+		`format_avro: {schema: s/a.json, key-schema: s/b.json}`:           "s/a.json,s/b.json",
 		`javascript: {file: "${UNSET:a}.js"}`:                             "a.js",
 		`xslt: {stylesheet: x/open.xsl}`:                                  "",
 		`mapping: 'root = [file("m/pin"), file("db.json").parse_json()]'`: "",

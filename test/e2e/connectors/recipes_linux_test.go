@@ -31,6 +31,7 @@ func TestRecipes(t *testing.T) {
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
 		"new-rows":   tryNewRows,
 		"soap":       trySOAP,
+		"avro-topic": tryAvroTopic,
 		"edi-orders": tryEDIOrders, "edi-997": tryEDIAcknowledgement,
 		"workbook": tryWorkbook, "price-list": tryPriceList,
 		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,

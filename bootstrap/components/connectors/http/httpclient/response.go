@@ -136,15 +136,20 @@ var contentStatuses = []int{
 	http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
 }
 
+// noteRefusedLogin forgets the access token of a request if the status means that it may have expired.
+func (c *Client) noteRefusedLogin(request *http.Request, status int) {
+	if c.tokens != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden && c.tokens.mayHaveExpired()) {
+		c.tokens.refused(request)
+	}
+}
+
 // refusal returns the error for a response that is no success, and notes what it means for later requests.
 func (c *Client) refusal(address *url.URL, request *http.Request, response *http.Response, content []byte) error {
 	status := response.StatusCode
 	if c.onRefusal != nil {
 		c.onRefusal(response, content)
 	}
-	if c.tokens != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden && c.tokens.mayHaveExpired()) {
-		c.tokens.refused(request)
-	}
+	c.noteRefusedLogin(request, status)
 	text := "the receiver answers " + response.Status
 	if location, err := response.Location(); err == nil && status >= 300 && status <= 399 {
 		text += ": it has moved to " + plainURL(location) + ", and a redirect of this kind does not take the message there; put the new address into url"

@@ -1,0 +1,17 @@
+# Apicurio Registry, and Confluent's serializer for Python, for the services avro and format_avro.
+APICURIO_VERSION        := 2.3.1.Final
+CONFLUENT_KAFKA_VERSION := 2.16.2
+FASTAVRO_VERSION        := 1.16.0
+APICURIO                := $(TOOLS)/apicurio-$(APICURIO_VERSION)/apicurio-registry-app-$(APICURIO_VERSION)-runner.jar
+CONFLUENT_KAFKA         := $(TOOLS)/confluent-$(CONFLUENT_KAFKA_VERSION)
+
+CONNECTOR_DEBS    += python3-pip
+CONNECTOR_SERVERS += $(APICURIO) $(CONFLUENT_KAFKA)
+CONNECTOR_TESTS   += ./bootstrap/components/formats/avro
+
+$(APICURIO):
+	$(call install,$(MAVEN_DEPENDENCY):copy -Dartifact=io.apicurio:apicurio-registry-app:$(APICURIO_VERSION):tar.gz:all -DoutputDirectory=$(ENTRY); \
+		tar -xzf $(ENTRY)/*.tar.gz -C $(ENTRY); rm $(ENTRY)/*.tar.gz)
+
+$(CONFLUENT_KAFKA):
+	$(call install,python3 -m pip install --quiet --target $(ENTRY) 'confluent-kafka[avro]==$(CONFLUENT_KAFKA_VERSION)' fastavro==$(FASTAVRO_VERSION))

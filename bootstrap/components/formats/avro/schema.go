@@ -1,0 +1,231 @@
+package avro
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/avro"
+)
+
+// maxSchemaSize bounds the text of a schema together with those that it refers to.
+const maxSchemaSize = 4 << 20
+
+var errLargeSchema = fmt.Errorf("the schema is larger than %d MiB", maxSchemaSize>>20)
+
+// schema is one type of an Avro schema. A recursive type is a cycle. It is read-only after parseSchema.
+type schema struct {
+	// base is the name of a primitive type, or record, enum, array, map, fixed or union.
+	base string
+	// name is the full name of a record, an enum or a fixed, and otherwise base.
+	name string
+	// logical is the logical type, or "" if there is none or the specification says to ignore it.
+	logical string
+
+	fields  []field
+	symbols []string
+	// element is the type of the items of an array, or of the values of a map.
+	element *schema
+	union   *union
+	size    int
+	// precision and scale are those of a decimal.
+	precision, scale int
+}
+
+type field struct {
+	name   string
+	schema *schema
+	// fallback returns the default in the binary form. It is nil if the field has none.
+	fallback func() ([]byte, error)
+}
+
+func (s *schema) hasField(name string) bool {
+	return slices.ContainsFunc(s.fields, func(f field) bool { return f.name == name })
+}
+
+// parseSchema parses the last text. The others define the names that it refers to, each after those that it needs itself.
+func parseSchema(texts ...string) (*schema, error) {
+	if sizeOf(texts) > maxSchemaSize {
+		return nil, errLargeSchema
+	}
+	var cache avro.SchemaCache
+	var root *avro.SchemaNode
+	c := compiler{definitions: map[string]*avro.SchemaNode{}, compiled: map[string]*schema{}}
+	for _, text := range texts {
+		parsed, err := cache.Parse(text, avro.WithLaxNames(nil)) // older writers have allowed names such as order-id
+		if err != nil {
+			return nil, fmt.Errorf("the schema is not valid: %w", err)
+		}
+		root = parsed.Root()
+		c.collect(root)
+	}
+	compiled := c.compile(root, "")
+	return compiled, c.err
+}
+
+// parseWritersSchema is parseSchema for reading, which needs no defaults. Many writers accept a default that does not fit its field.
+func parseWritersSchema(texts ...string) (*schema, error) {
+	parsed, err := parseSchema(texts...)
+	if err == nil || errors.Is(err, errLargeSchema) {
+		return parsed, err
+	}
+	var stripped []string
+	for _, text := range texts {
+		var tree any
+		if json.Unmarshal([]byte(text), &tree) != nil {
+			return nil, err
+		}
+		removeDefaults(tree)
+		plain, _ := json.Marshal(tree) // it was JSON before
+		stripped = append(stripped, string(plain))
+	}
+	return parseSchema(stripped...)
+}
+
+func removeDefaults(tree any) {
+	switch tree := tree.(type) {
+	case map[string]any:
+		delete(tree, "default")
+		for _, inner := range tree {
+			removeDefaults(inner)
+		}
+	case []any:
+		for _, inner := range tree {
+			removeDefaults(inner)
+		}
+	}
+}
+
+func sizeOf(texts []string) (size int) {
+	for _, text := range texts {
+		size += len(text)
+	}
+	return size
+}
+
+// compiler turns the library's description of a schema, in which a named type is defined once and otherwise named, into a schema.
+type compiler struct {
+	// Both maps have full names as their keys.
+	definitions map[string]*avro.SchemaNode
+	compiled    map[string]*schema
+	err         error
+}
+
+var primitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
+
+func isDefinition(node *avro.SchemaNode) bool {
+	return node.Name != "" && slices.Contains([]string{"record", "error", "enum", "fixed"}, node.Type)
+}
+
+func fullName(name, namespace string) string {
+	if namespace == "" || strings.Contains(name, ".") {
+		return strings.TrimPrefix(name, ".")
+	}
+	return namespace + "." + name
+}
+
+func (c *compiler) collect(node *avro.SchemaNode) {
+	if isDefinition(node) {
+		c.definitions[fullName(node.Name, node.Namespace)] = node
+	}
+	switch node.Type {
+	case "record", "error":
+		for i := range node.Fields {
+			c.collect(&node.Fields[i].Type)
+		}
+	case "union":
+		for i := range node.Branches {
+			c.collect(&node.Branches[i])
+		}
+	case "array", "map":
+		if element := elementOf(node); element != nil {
+			c.collect(element)
+		}
+	}
+}
+
+// elementOf returns nil unless the node is an array or a map.
+func elementOf(node *avro.SchemaNode) *avro.SchemaNode {
+	switch node.Type {
+	case "array":
+		return node.Items
+	case "map":
+		return node.Values
+	}
+	return nil
+}
+
+// compile converts a node that stands in a type of this namespace.
+func (c *compiler) compile(node *avro.SchemaNode, namespace string) *schema {
+	switch {
+	case isDefinition(node):
+		return c.named(fullName(node.Name, node.Namespace))
+	case slices.Contains(primitives, node.Type):
+		return c.describe(node, node.Type)
+	case elementOf(node) != nil:
+		return &schema{base: node.Type, name: node.Type, element: c.compile(elementOf(node), namespace)}
+	case node.Type == "union" && node.Branches != nil:
+		branches := make([]*schema, len(node.Branches))
+		for i := range branches {
+			branches[i] = c.compile(&node.Branches[i], namespace)
+		}
+		return &schema{base: node.Type, name: node.Type, union: newUnion(branches)}
+	case c.definitions[fullName(node.Type, namespace)] != nil:
+		return c.named(fullName(node.Type, namespace))
+	}
+	return c.named(node.Type)
+}
+
+func (c *compiler) named(name string) *schema {
+	if known := c.compiled[name]; known != nil {
+		return known
+	}
+	node := c.definitions[name]
+	if node == nil {
+		c.err = fmt.Errorf("the schema does not define the type %.200q", name)
+		return &schema{base: "null", name: name}
+	}
+	s := c.describe(node, name)
+	c.compiled[name] = s
+	if node.Type != "record" && node.Type != "error" {
+		return s
+	}
+	// A union inside a recursive record needs the names of all its fields.
+	s.base, s.fields = "record", make([]field, len(node.Fields))
+	for i := range node.Fields {
+		s.fields[i].name = node.Fields[i].Name
+		if node.Fields[i].HasDefault {
+			s.fields[i].fallback = sync.OnceValues(func() ([]byte, error) { return encodeDefault(*node, i) })
+		}
+	}
+	namespace := name[:max(strings.LastIndexByte(name, '.'), 0)]
+	for i := range node.Fields {
+		s.fields[i].schema = c.compile(&node.Fields[i].Type, namespace)
+	}
+	return s
+}
+
+// describe returns a schema without the types inside it.
+func (c *compiler) describe(node *avro.SchemaNode, name string) *schema {
+	s := &schema{base: node.Type, name: name, symbols: node.Symbols, size: node.Size, precision: node.Precision, scale: node.Scale}
+	if node.OkLogicalType() {
+		s.logical = node.LogicalType
+	}
+	if s.logical == "decimal" && s.scale > maxDigits {
+		c.err = fmt.Errorf("the schema has a decimal with a scale above %d", maxDigits)
+	}
+	return s
+}
+
+// encodeDefault lets the library write a record that has only one of the fields, and no value for it.
+func encodeDefault(record avro.SchemaNode, index int) ([]byte, error) {
+	record.Name, record.Aliases, record.Fields = record.Name+"_default_", nil, record.Fields[index:index+1]
+	alone, err := record.Schema(avro.WithLaxNames(nil))
+	if err != nil {
+		return nil, err
+	}
+	return alone.Encode(map[string]any{})
+}
