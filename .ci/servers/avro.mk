@@ -8,6 +8,7 @@ CONFLUENT_KAFKA         := $(TOOLS)/confluent-$(CONFLUENT_KAFKA_VERSION)
 CONNECTOR_DEBS    += python3-pip
 CONNECTOR_SERVERS += $(APICURIO) $(CONFLUENT_KAFKA)
 CONNECTOR_TESTS   += ./bootstrap/components/formats/avro
+STORIES_avro      := TestAvro
 
 $(APICURIO):
 	$(call install,$(MAVEN_DEPENDENCY):copy -Dartifact=io.apicurio:apicurio-registry-app:$(APICURIO_VERSION):tar.gz:all -DoutputDirectory=$(ENTRY); \

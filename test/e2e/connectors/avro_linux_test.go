@@ -1,18 +1,93 @@
 package connectors_test
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
 	"github.com/understudy-ha/understudy/test/testserver"
 )
+
+const avroCopy = `adapter:
+  id: shop
+  channels:
+    - workflows:
+        - id: copy
+          consumer: {kafka: {brokers: %[1]q, topic: avro-in, group: copy}}
+          services:
+            - {avro: {registry: %[2]q, key: true}, checkpoint: true}
+            - mapping: 'root = if @kafka_tombstone != true { {"amount": this.amount} }'
+            - format_avro: {registry: %[3]q, subject: in-value, key-subject: in-key}
+          producer: {kafka: {brokers: %[1]q, topic: avro-out}}
+`
+
+// TestAvroOverATakeover kills the master while a decoded message waits for the registry. The copy of the topic must have the same bytes.
+func TestAvroOverATakeover(t *testing.T) {
+	t.Parallel()
+	broker, registry := testserver.StartKafka(t, 0), testserver.StartApicurio(t)
+	address, err := url.Parse(registry.URL)
+	must(t, err)
+	var up atomic.Bool
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if !up.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		httputil.NewSingleHostReverseProxy(address).ServeHTTP(w, request)
+	}))
+	t.Cleanup(gateway.Close)
+
+	var keys, values []string
+	for i := range 300 {
+		keys, values = append(keys, fmt.Sprintf(`{"id": 2**53 + 1 + %d}`, i)), append(values, fmt.Sprintf(`{"amount": Decimal("12345678901234567%d.10")}`, i))
+		if i%7 == 1 {
+			values[i] = "None"
+		}
+	}
+	encodedKeys := registry.Serialize(t, "in-key", `{"type": "record", "name": "K", "fields": [{"name": "id", "type": "long"}]}`, keys...)
+	var sent []*kgo.Record
+	for i, value := range registry.Serialize(t, "in-value", `{"type": "record", "name": "V", "fields": [
+		{"name": "amount", "type": {"type": "bytes", "logicalType": "decimal", "precision": 30, "scale": 2}}]}`, values...) {
+		sent = append(sent, &kgo.Record{Key: encodedKeys[i], Value: value})
+	}
+	topics := newKafkaTopics(t, broker, "avro")
+	c := newCluster(t, cluster.Options{Nodes: 2, Adapter: fmt.Sprintf(avroCopy, broker.Address, registry.URL, gateway.URL)})
+	must(t, c.Start())
+	master := settled(t, c)
+	must(t, topics.writer.ProduceSync(within(t), sent...).FirstErr())
+	operator{t: t, node: master}.await("status", "503 Service Unavailable")
+	master.Kill()
+	up.Store(true)
+
+	unseen := map[string][]byte{}
+	for _, r := range sent {
+		unseen[string(r.Key)] = r.Value
+	}
+	for ctx := within(t); len(unseen) > 0; {
+		for r := range topics.reader.PollFetches(ctx).RecordsAll() {
+			if r.Attrs.IsControl() {
+				continue
+			}
+			want, found := unseen[string(r.Key)]
+			if !found || !bytes.Equal(r.Value, want) || (r.Value == nil) != (want == nil) {
+				t.Fatalf("the key %x has the value %x, want %x; expected: %v", r.Key, r.Value, want, found)
+			}
+			delete(unseen, string(r.Key))
+		}
+		must(t, ctx.Err())
+	}
+}
 
 // avroTopic is the recipe's topic, with a registry behind the recipe's gateway.
 type avroTopic struct {

@@ -57,13 +57,21 @@ func parseSchema(texts ...string) (*schema, error) {
 	for _, text := range texts {
 		parsed, err := cache.Parse(text, avro.WithLaxNames(nil)) // older writers have allowed names such as order-id
 		if err != nil {
-			return nil, fmt.Errorf("the schema is not valid: %w", err)
+			return nil, explainInvalid(text, err)
 		}
 		root = parsed.Root()
 		c.collect(root)
 	}
 	compiled := c.compile(root, "")
 	return compiled, c.err
+}
+
+// explainInvalid replaces the library's error for a text that is not JSON by one with the line.
+func explainInvalid(text string, err error) error {
+	if syntax, is := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); is {
+		return fmt.Errorf("the schema is not valid JSON: line %d: %w", 1+strings.Count(text[:max(syntax.Offset-1, 0)], "\n"), syntax)
+	}
+	return fmt.Errorf("the schema is not valid: %w", err)
 }
 
 // parseWritersSchema is parseSchema for reading, which needs no defaults. Many writers accept a default that does not fit its field.

@@ -142,6 +142,7 @@ func TestOptions(t *testing.T) {
 		{reading, numbered, "schema: absent.avsc", "absent.avsc"},
 		{reading, numbered, "schema: ''", "is empty"},
 		{reading, record("R", `a:"Other"`), "schema: s.avsc", "Other"},
+		{reading, "{\n\"type\": \"long\",\n}", "schema: s.avsc", "not valid JSON: line 3"},
 		{formatting, numbered, "", "schema: is required"},
 		{formatting, numbered, registry, "subject: is required"},
 		{formatting, numbered, registry + "subject: v, key-schema: s.avsc", "key-subject: is required"},

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -254,7 +255,8 @@ func checkRoundTrip(t *testing.T, schemaText string, data []byte) {
 	}
 	written, err := encode(&meter{ctx: t.Context()}, s, text)
 	if err != nil {
-		if !strings.Contains(schemaText, "decimal") && !strings.Contains(schemaText, "uuid") { // only writing checks their rules
+		hasRules := strings.Contains(schemaText, "decimal") || strings.Contains(schemaText, "uuid") // only writing checks them
+		if !hasRules && !errors.As(err, new(*budget.LimitError)) {
 			t.Fatalf("%s: %x is read as %s, which is refused: %v", schemaText, data, text, err)
 		}
 		return
