@@ -38,7 +38,7 @@ type encoder struct {
 func encode(m *meter, s *schema, text []byte) ([]byte, error) {
 	value, err := message.ParseJSON(text, false)
 	if err != nil {
-		return nil, component.Content(fmt.Errorf("the content is not JSON: %w", err))
+		return nil, component.Content(fmt.Errorf("the content cannot be read as JSON: %w", err))
 	}
 	e := encoder{out: []byte{}, steps: baseSteps + stepsPerByte*int64(len(text)), meter: m}
 	if err := e.value(s, value); err != nil {

@@ -144,7 +144,7 @@ func TestWriting(t *testing.T) {
 		{schema: money, json: `12.505`, failure: "2 decimal places"},
 		{schema: fixedMoney, json: `1000`, failure: "3 digits"},
 		{schema: `"bytes"`, json: `"no Base64"`, failure: "not Base64"},
-		{schema: `"string"`, json: `"\ud800"`, failure: "not JSON"},
+		{schema: `"string"`, json: `"\ud800"`, failure: "cannot be read as JSON"},
 		{schema: `{"type":"fixed","name":"F","size":2}`, json: `"AA=="`, failure: "it has 1 bytes, but F has 2"},
 		{schema: logical("string", "uuid"), json: `"7"`, failure: "no UUID"},
 		{schema: colours, json: `"red"`, failure: "[RED BLUE]"},
