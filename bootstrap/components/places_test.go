@@ -34,6 +34,7 @@ func TestPlaces(t *testing.T) {
 		{writes, `http: {url: "https://shop:hunter2/x@erp/orders"}`, "erp/orders", ""},
 		{writes, `http: {url: 'https://erp/orders/${! meta("hunter2") }'}`, "erp/orders/…", ""},
 		{writes, `http: {url: 'https://shop:hunter2${! meta("a") }@erp/${! meta("b") }'}`, "", ""},
+		{writes, `mllp: {address: "lab.example:2575"}`, "lab.example:2575", ""},
 		{writes, `drop: {}`, "", ""},
 	} {
 		places := f.Places(spec(t, c.kind, c.text))

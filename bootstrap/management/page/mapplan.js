@@ -15,7 +15,7 @@ const tileWidth = 170;
 const twoColumns = 1080; // the width from which short chains stand side by side
 const alwaysDrawn = 3; // so many workflows are drawn whether or not they fit
 const neverFit = 100; // so many are not even tried
-const oneChain = 220; // the height that the tiles leave, enough for a chain that flows downwards
+const oneChain = 263; // the height that the tiles leave, enough for a chain that flows downwards
 
 export const labelLines = ({ kind, title }, width) => linesOf(title, width - (kind === 'queue' ? 32 : 22));
 
