@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,6 +109,9 @@ func (a *analyzer) env(s *steptree.Step) component.Env {
 	env.Path, env.Step, env.AllNodes, env.MayStream, env.Own = s.Path, s.ID, s.AllNodes, s.MayStream, s.Own
 	if env.Own == nil && s.Accepted != 0 {
 		env.Own = accepted.Scope(s.Accepted)
+	}
+	if hide := hiderOf(s); hide != nil {
+		env.Logger = slog.New(hidingHandler{env.Logger.Handler(), hide})
 	}
 	if position := s.Position(); position != "" { // it is in the keys of messages that began with an older format version
 		env.Step = s.Root().ID + position

@@ -82,8 +82,8 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 	if b.traits(s).Forgets {
 		consumer = &sender.Consumer{Consumer: consumer, Rule: b.senderRule(s)}
 	}
-	if b.secrets.Any() {
-		consumer = &redactingConsumer{consumer, b.secrets}
+	if hide := b.errorFilter(s, b.secrets.Error); hide != nil {
+		consumer = &redactingConsumer{consumer, hide}
 	}
 	return consumer, nil
 }
@@ -96,10 +96,11 @@ func (b builder) service(s *steptree.Step) (ports.Service, error) {
 	if err == nil && isStrict(s) {
 		made = uncaught.Service{Service: made}
 	}
-	if err != nil || !b.secrets.Any() {
+	hide := b.errorFilter(s, b.secrets.Error)
+	if err != nil || hide == nil {
 		return made, err
 	}
-	return &redactingService{made, b.secrets, b.hideInPart}, nil
+	return &redactingService{made, hide, b.errorFilter(s, b.hideInPart)}, nil
 }
 
 // hideInPart redacts the error of a part. Mappings route by its text and write it into messages, so below level 0.5 it keeps the private
@@ -161,8 +162,8 @@ func (b builder) producer(s *steptree.Step) (producer ports.Producer, err error)
 		}
 		producer = route.Prepared{Producer: producer, Processors: services, Path: s.Path}
 	}
-	if b.secrets.Any() {
-		producer = &redactingProducer{producer, b.secrets}
+	if hide := b.errorFilter(s, b.secrets.Error); hide != nil {
+		producer = &redactingProducer{producer, hide}
 	}
 	return producer, nil
 }

@@ -81,27 +81,28 @@ func hl7Object(n int) []byte {
 	return fmt.Appendf(nil, `{"segments":[{"tag":"MSH","f1_1":"|","f2_1":"^~","f3_1":"%d"}]}`, n)
 }
 
-func TestHL7Conformance(t *testing.T) { testHL7Conformance(t, "hl7: {}", hl7Message, hl7Object) }
-
-func TestFormatHL7Conformance(t *testing.T) {
-	testHL7Conformance(t, "format_hl7: {}", hl7Object, hl7Message)
+func TestHL7Conformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	definition, options := serviceUnderTest("hl7: {}")
+	conformance.Run(t, definition, func(t *testing.T) componenttest.Fixture { return hl7Fixture(t, options, hl7Message, hl7Object) })
 }
 
-func testHL7Conformance(t *testing.T, service string, sample, result func(int) []byte) {
-	t.Helper()
+func TestFormatHL7Conformance(t *testing.T) {
 	skipSuiteIfShort(t)
-	definition, options := serviceUnderTest(service)
-	conformance.Run(t, definition, func(t *testing.T) componenttest.Fixture {
-		return componenttest.Fixture{
-			Options: options, Bad: []byte("PID|1"), Sample: sample,
-			Result: func(content []byte) [][]byte {
-				var n int
-				_, err := fmt.Sscanf(string(content[bytes.LastIndexAny(bytes.TrimRight(content, `"}]`), `|"`)+1:]), "%d", &n)
-				must(t, err)
-				return [][]byte{result(n)}
-			},
-		}
-	})
+	definition, options := serviceUnderTest("format_hl7: {}")
+	conformance.Run(t, definition, func(t *testing.T) componenttest.Fixture { return hl7Fixture(t, options, hl7Object, hl7Message) })
+}
+
+func hl7Fixture(t *testing.T, options string, sample, result func(int) []byte) componenttest.Fixture {
+	return componenttest.Fixture{
+		Options: options, Bad: []byte("PID|1"), Sample: sample,
+		Result: func(content []byte) [][]byte {
+			var n int
+			_, err := fmt.Sscanf(string(content[bytes.LastIndexAny(bytes.TrimRight(content, `"}]`), `|"`)+1:]), "%d", &n)
+			must(t, err)
+			return [][]byte{result(n)}
+		},
+	}
 }
 
 func ediMessage(n int) []byte {

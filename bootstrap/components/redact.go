@@ -5,47 +5,46 @@ import (
 	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// These wrappers remove the adapter file's secrets from a component's errors.
+// These wrappers remove the adapter file's secrets, and patients' data, from a component's errors.
 
 type redactingConsumer struct {
 	ports.Consumer
-	secrets *secrets.Secrets
+	hide func(error) error
 }
 
 func (c *redactingConsumer) Open(ctx context.Context) error {
-	return c.secrets.Error(c.Consumer.Open(ctx))
+	return c.hide(c.Consumer.Open(ctx))
 }
 
 func (c *redactingConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	delivery, err := c.Consumer.Receive(ctx)
 	if delivery != nil {
 		settle := delivery.Settle
-		delivery.Fault = c.secrets.Error(delivery.Fault)
-		delivery.Settle = func(ctx context.Context, failure error) error { return c.secrets.Error(settle(ctx, failure)) }
+		delivery.Fault = c.hide(delivery.Fault)
+		delivery.Settle = func(ctx context.Context, failure error) error { return c.hide(settle(ctx, failure)) }
 		if flush := delivery.Flush; flush != nil {
-			delivery.Flush = func(ctx context.Context) error { return c.secrets.Error(flush(ctx)) }
+			delivery.Flush = func(ctx context.Context) error { return c.hide(flush(ctx)) }
 		}
 	}
-	return delivery, c.secrets.Error(err)
+	return delivery, c.hide(err)
 }
 
 func (c *redactingConsumer) Close(ctx context.Context) error {
-	return c.secrets.Error(c.Consumer.Close(ctx))
+	return c.hide(c.Consumer.Close(ctx))
 }
 
 func (c *redactingConsumer) Unconnected() error {
-	return c.secrets.Error(c.Consumer.Unconnected())
+	return c.hide(c.Consumer.Unconnected())
 }
 
 type redactingService struct {
 	ports.Service
-	secrets    *secrets.Secrets
+	hide       func(error) error
 	hideInPart func(error) error
 }
 
@@ -56,20 +55,20 @@ func (s *redactingService) Process(ctx context.Context, batch ports.Batch) ([]po
 			own.ChangeErr(s.hideInPart)
 		}
 	}
-	return batches, s.secrets.Error(err)
+	return batches, s.hide(err)
 }
 
 func (s *redactingService) Close(ctx context.Context) error {
-	return s.secrets.Error(s.Service.Close(ctx))
+	return s.hide(s.Service.Close(ctx))
 }
 
 type redactingProducer struct {
 	ports.Producer
-	secrets *secrets.Secrets
+	hide func(error) error
 }
 
 func (p *redactingProducer) Open(ctx context.Context) error {
-	return p.secrets.Error(p.Producer.Open(ctx))
+	return p.hide(p.Producer.Open(ctx))
 }
 
 func (p *redactingProducer) Produce(ctx context.Context, batch ports.Batch) error {
@@ -89,7 +88,7 @@ func (p *redactingProducer) Ledger() ports.Ledger {
 	if has := ledger.Has; has != nil {
 		ledger.Has = func(ctx context.Context, key string) (bool, error) {
 			found, err := has(ctx, key)
-			return found, p.secrets.Error(err)
+			return found, p.hide(err)
 		}
 	}
 	return ledger
@@ -98,16 +97,16 @@ func (p *redactingProducer) Ledger() ports.Ledger {
 func (p *redactingProducer) redact(err error) error {
 	if parts, named := errors.AsType[*component.PartErrors](err); named { // the engine reports each by itself
 		for i, reason := range parts.Failed {
-			parts.Failed[i] = p.secrets.Error(reason)
+			parts.Failed[i] = p.hide(reason)
 		}
 	}
-	return p.secrets.Error(err)
+	return p.hide(err)
 }
 
 func (p *redactingProducer) Close(ctx context.Context) error {
-	return p.secrets.Error(p.Producer.Close(ctx))
+	return p.hide(p.Producer.Close(ctx))
 }
 
 func (p *redactingProducer) Unconnected() error {
-	return p.secrets.Error(p.Producer.Unconnected())
+	return p.hide(p.Producer.Unconnected())
 }

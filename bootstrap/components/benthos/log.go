@@ -21,13 +21,19 @@ type logHandler struct {
 	own, key, name string
 	path           string
 	recent         *recentLines // nil for the lines of a log component, which are the user's
+	hiders         *sync.Map
 }
 
 // newLogHandler returns the handler for a component. With an empty name there are several components below own, and each line is named
 // by its path.
-func newLogHandler(logger *slog.Logger, own, key, name string) *logHandler {
-	return &logHandler{next: logger.Handler(), own: "root." + own, key: key, name: name, recent: &recentLines{last: map[string]logLine{}}}
+func (r *Runtime) newLogHandler(own, key, name string) *logHandler {
+	return &logHandler{
+		next: r.config.Logger.Handler(), own: "root." + own, key: key, name: name, recent: &recentLines{last: map[string]logLine{}}, hiders: &r.hiders,
+	}
 }
+
+// HideInLog passes the lines of the component at a path through hide, except those of a log component.
+func (r *Runtime) HideInLog(path string, hide func(string) string) { r.hiders.Store(path, hide) }
 
 // recentLines has the last line of each component, so that a component that cannot connect does not log that every second.
 type recentLines struct {
@@ -75,6 +81,10 @@ func (h *logHandler) Handle(ctx context.Context, record slog.Record) error {
 	if name == "" {
 		name, inner, _ = strings.Cut(inner, ".")
 		name = unescapePath(name)
+	}
+	stored, _ := h.hiders.Load(name)
+	if hide, is := stored.(func(string) string); is && h.recent != nil {
+		record.Message = hide(record.Message)
 	}
 	record.AddAttrs(slog.String(h.key, name))
 	if inner != "" {

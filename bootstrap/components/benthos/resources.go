@@ -121,7 +121,7 @@ func (l *sharedResources) makeLocked(r *Runtime, res resource) (*runningResource
 			return nil, err
 		}
 	}
-	d, err := r.streamConfig(section, r.guarded(section, res.node, res.strict), needs, newLogHandler(r.config.Logger, section, "path", res.kind))
+	d, err := r.streamConfig(section, r.guarded(section, res.node, res.strict), needs, r.newLogHandler(section, "path", res.kind))
 	if err != nil {
 		return nil, err
 	}

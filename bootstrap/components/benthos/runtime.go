@@ -79,6 +79,8 @@ type Runtime struct {
 	shared         *sharedResources
 	// views has the results of view.
 	views sync.Map
+	// hiders has the functions of HideInLog, by path.
+	hiders sync.Map
 	// host is the stream in which processors are built; nil before the first processor and after the last. users counts the processors,
 	// plus one until Close. closed says that Close was called. All are guarded by shared.mu.
 	host   *stream
@@ -197,7 +199,7 @@ func (r *Runtime) hostLocked() error {
 		return err
 	}
 	eager := r.eagerResources()
-	d, err := r.streamConfig(sectionNone, &yaml.Node{}, eager, newLogHandler(r.config.Logger, componentsPath, "component", ""))
+	d, err := r.streamConfig(sectionNone, &yaml.Node{}, eager, r.newLogHandler(componentsPath, "component", ""))
 	if err == nil {
 		r.host, err = d.start(r.shared.slotsLocked(eager))
 	}
@@ -255,7 +257,7 @@ func (r *Runtime) guarded(section string, node *yaml.Node, strict bool) *yaml.No
 
 // component is the configuration of the stream for an input or an output. path is its place in the adapter.
 func (r *Runtime) component(section, path string, node *yaml.Node, strict bool) (*streamConfig, error) {
-	d, err := r.streamConfig(section, r.guarded(section, node, strict), r.neededUnder(strict, node), newLogHandler(r.config.Logger, section, "component", path))
+	d, err := r.streamConfig(section, r.guarded(section, node, strict), r.neededUnder(strict, node), r.newLogHandler(section, "component", path))
 	if err != nil {
 		return nil, r.config.Source.Fault(node.Line, "%s: %v", path, err)
 	}

@@ -273,6 +273,20 @@ func TestBatches(t *testing.T) {
 	}
 }
 
+func TestHideValues(t *testing.T) {
+	for text, want := range map[string]string{
+		`parsing time "Secret \"x\"" as "20060102"`: `parsing time "***" as "20060102"`,
+		`got number (4711) in line (line 1)`:        `got number (***) in line (line 1)`,
+		`can't insert: entry 'O'Secret' exists`:     `can't insert: entry '***' exists`,
+		`POST http://h:1/p/Secret?a=b: refused`:     `POST http://h:1/***: refused`,
+		`status 400: {"Secret`:                      `status 400: {"***"`,
+	} {
+		if got := HideValues(text, func(value string) bool { return value == "20060102" }); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func limitOf(limit int64) func(int64) error {
 	return func(size int64) error {
 		if size > limit {
