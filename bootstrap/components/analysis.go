@@ -110,7 +110,7 @@ func (a *analyzer) env(s *steptree.Step) component.Env {
 	if env.Own == nil && s.Accepted != 0 {
 		env.Own = accepted.Scope(s.Accepted)
 	}
-	if hide := hiderOf(s); hide != nil {
+	if hide := a.hiderOf(s); hide != nil {
 		env.Logger = slog.New(hidingHandler{env.Logger.Handler(), hide})
 	}
 	if position := s.Position(); position != "" { // it is in the keys of messages that began with an older format version

@@ -228,7 +228,7 @@ func (f *Factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
 	consumer.Track = f.analyzer.withColumns(step, consumer.Track, false) // a later step may add the field
 	consumer.OrderBy = f.analyzer.withColumns(step, consumer.OrderBy, f.analyzer.checksAllColumns())
 	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.analyzer.sourceOf(step), f.secrets.HideCredentials)
-	tracker.Secrets, tracker.HideValues = &f.secrets.Secrets, hiderOf(step)
+	tracker.Secrets, tracker.HideValues = &f.secrets.Secrets, f.analyzer.hiderOf(step)
 	return tracker, f.secrets.Error(errors.Join(faults...))
 }
 

@@ -24,13 +24,13 @@ var hl7Types = []string{"hl7", "format_hl7", "mllp"}
 type hider func(text string) string
 
 // hiderOf returns the hider of a step, which keeps the values in the step's configuration. It returns nil if the step gets no HL7.
-func hiderOf(s *steptree.Step) hider {
+func (a *analyzer) hiderOf(s *steptree.Step) hider {
 	isDiscreet := s.Kind != profiler.KindConsumer && slices.Contains(hl7Types, s.Type) // a consumer also evaluates message-id and order-by
 	if isDiscreet || !getsHL7(s.Root().Spec) {
 		return nil
 	}
 	isConfigured := func(value string) bool { return anyText(value, s.Node, s.MessageID, s.OrderBy) }
-	return func(text string) string { return hl7.HideValues(text, isConfigured) }
+	return func(text string) string { return hl7.HideValues(a.secrets.Hide(text), isConfigured) } // half of a secret is not recognized
 }
 
 // getsHL7 reports whether a step, or one before it in its workflow, handles HL7.
@@ -62,7 +62,7 @@ func anyText(text string, nodes ...*yaml.Node) bool {
 // errorFilter returns what removes the secrets and the patients' data from the errors of a step, or nil if there are none. It also applies
 // the latter to the lines that Benthos logs for the step.
 func (b builder) errorFilter(s *steptree.Step, hideSecrets func(error) error) func(error) error {
-	if hide := hiderOf(s); hide != nil {
+	if hide := b.hiderOf(s); hide != nil {
 		b.runtime.HideInLog(s.Path, hide)
 		return func(err error) error { return hide.inError(hideSecrets(err)) }
 	}

@@ -1,6 +1,7 @@
 package hl7
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -89,7 +90,7 @@ func incomplete(header string, line int, trailer string) error {
 }
 
 func headerOf(raw []byte, line int) (header, error) {
-	m, err := er7.ParseHeader(raw)
+	m, err := er7.ParseHeader(bytes.TrimRight(raw, blank))
 	if err != nil {
 		return header{}, err
 	}

@@ -135,6 +135,8 @@ func TestCharsetOption(t *testing.T) {
 		expect(t, raw, evaluate(`this.hl7(address: "PID-1", charset: "windows-1252")`, raw), `"ü"`)
 		expect(t, object, outcome(t, "format_hl7", "", object), raw)
 	}
+	changed := strings.Replace(outcome(t, "hl7", "charset: utf-8", declaring("8859/1")+"PID|new\r"), "new", "ü", 1)
+	expect(t, changed, outcome(t, "format_hl7", "", changed), declaring("8859/1")+"PID|\xfc\r")
 	wide := "\xff\xfe"
 	for _, b := range []byte(declaring("8859/1") + "PID|\xfc\r") {
 		wide += string([]byte{b, 0})
@@ -251,6 +253,7 @@ func TestBatches(t *testing.T) {
 		bhs + msh + "BTS|001\r\n" + fhs + msh + "FTS|1\r":                                   " B1,F1 ,",
 		msh + "\n" + msh + "NTE|a\nMSH-9 is\nBTS\r\n\xef\xbb\xbfMSH!^~\n":                   " , , ,",
 		bhs + "BTS|0":                   "",
+		"BHS|^~  \rBTS|0  ":             "",
 		bhs + msh:                       failed + "the BHS in line 1 has no BTS",
 		bhs + msh + bhs + msh + "BTS|1": failed + "the BHS in line 1 has no BTS",
 		fhs + bhs + msh + "BTS|1\r":     failed + "the FHS in line 1 has no FTS",

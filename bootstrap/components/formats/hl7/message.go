@@ -27,6 +27,9 @@ func openMessage(raw []byte, encoding string) (*source, error) {
 		return nil, err
 	}
 	s := &source{Message: m, raw: raw, speller: speller{syntax: m.Syntax}}
+	if encoding != "" && s.isNeutral() && len(s.declaration()) > 0 { // nothing contradicts MSH-18, so new values must follow it
+		encoding = ""
+	}
 	switch {
 	case IsWide(encoding) || bytes.HasPrefix(raw, []byte(er7.ByteOrderMark)):
 		s.codec = lookUp(nameUTF8)
@@ -48,6 +51,11 @@ func openMessage(raw []byte, encoding string) (*source, error) {
 		s.charset, s.declared = s.codec.name, strings.Join(names, "~")
 	}
 	return s, nil
+}
+
+// isNeutral reports whether the message has the same text in every character set.
+func (s *source) isNeutral() bool {
+	return isASCII(s.raw) && bytes.IndexByte(s.raw, '\x1b') < 0 && !bytes.Contains(s.raw, []byte{s.Syntax.Escape, 'X'})
 }
 
 func (s *source) declaration() []string {

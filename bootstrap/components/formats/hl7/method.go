@@ -50,6 +50,8 @@ type query struct {
 	// seen counts the segments with the tag of the address.
 	seen  int
 	found []any
+	// size is about the memory that found takes.
+	size int64
 }
 
 func (q *query) run(target any, encoding string) error {
@@ -92,7 +94,11 @@ func (q *query) selects(tag string) bool {
 func (q *query) add(syntax *er7.Syntax, leaves []leaf) error {
 	values, err := q.values(syntax, leaves)
 	q.found = append(q.found, values...)
-	return cmp.Or(err, budget.CheckParsed(int64(len(q.found))*budget.ValueMemory))
+	for _, value := range values {
+		text, _ := value.(string)
+		q.size += int64(len(text)) + budget.ValueMemory
+	}
+	return cmp.Or(err, budget.CheckParsed(q.size))
 }
 
 func (q *query) inObject(object map[string]any) error {
