@@ -69,7 +69,8 @@ function editorOf(part, i, parts) {
   area.value = text;
   const format = formatting(area);
   area.setSelectionRange(0, 0);
-  const edited = () => (text.includes('\r\n') ? format.text().replaceAll('\n', '\r\n') : format.text());
+  const lineBreak = text.match(/\r\n?/)?.[0] ?? '\n'; // HL7 ends its segments with CR alone
+  const edited = () => format.text().replaceAll('\n', lineBreak);
   if (edited() !== text) return refused('has mixed line breaks');
   let saved = text;
   return {

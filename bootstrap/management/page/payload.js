@@ -16,10 +16,13 @@ export function decode(base64, truncated) {
 
 export const encode = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
 
+// bySegment gives each segment of an HL7 message a line, unless the message has line feeds, which would look the same.
+export const bySegment = (text) => (/^(MSH|FHS|BHS)\W/.test(text) && !text.includes('\n') ? text.replaceAll('\r', '\n') : text);
+
 // verbatim is a text node that keeps line breaks and tabs.
 export const verbatim = (text) => document.createTextNode(text.replaceAll('\r\n', '\n').replace(/[^\n\t]+/g, visible));
 
-export const textBlock = (text) => [element('pre', { tabindex: '0' }, verbatim(text.slice(0, maxShown))),
+export const textBlock = (text) => [element('pre', { tabindex: '0' }, verbatim(bySegment(text.slice(0, maxShown)))),
   text.length > maxShown && paragraph('quiet', `The first ${number(maxShown)} of ${number(text.length)} characters.`)];
 
 export const disclosure = (title, ...content) => element('details', null, element('summary', null, title), content);

@@ -2,14 +2,14 @@
 import { compare } from './compare.js';
 import { element, paragraph, styled } from './elements.js';
 import { formatted } from './format.js';
-import { contentOf, decode, disclosure, textBlock, verbatim } from './payload.js';
+import { bySegment, contentOf, decode, disclosure, textBlock, verbatim } from './payload.js';
 import { number, plural } from './text.js';
 
 const contextLines = 3;
 const maxLines = 1000;
 const maxMarked = 400; // words of a line in which the changed ones are marked
 
-const linesOf = (text) => (formatted(text, true) ?? text).split(/\r?\n/);
+const linesOf = (text) => (formatted(text, true) ?? bySegment(text)).split(/\r?\n/);
 const wordsOf = (line) => line.match(/[\p{L}\p{N}]+|\s+|./gsu) || [];
 const wordKey = (word, i, words) => (word === ',' && i === words.length - 1 ? ',\n' : word); // a final comma does not match one inside a value
 const sameLine = (line) => styled('', verbatim(line));
