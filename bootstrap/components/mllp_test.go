@@ -2,6 +2,7 @@ package components_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -13,7 +14,7 @@ func TestHostKnowsTheAddressesOfMLLP(t *testing.T) {
 	made := factory(t, components.Options{})
 	consumer, producer := spec(t, profiler.KindConsumer, "mllp: {address: ':2575'}"), spec(t, profiler.KindProducer, "mllp: {address: 'lab:2575'}")
 	places := append(made.Places(consumer), made.Places(producer)...)
-	if want := []components.Place{{Type: "mllp", Name: ":2575"}, {Type: "mllp", Name: "lab:2575"}}; !slices.Equal(places, want) {
+	if len(places) != 2 || places[0].Type != "mllp" || places[0].Label != ":2575" || places[1].Label != "lab:2575" {
 		t.Errorf("the console would show %+v", places)
 	}
 	both := slices.Values([]ports.Spec{consumer, producer})
@@ -22,5 +23,16 @@ func TestHostKnowsTheAddressesOfMLLP(t *testing.T) {
 	}
 	if needs := made.Needs(both); len(needs) != 1 || needs[0].Port() != 2575 {
 		t.Errorf("a standby would check %+v", needs)
+	}
+}
+
+func TestCheckNotesTheRepeatsOfMLLP(t *testing.T) {
+	made := factory(t, components.Options{})
+	for kind, step := range map[profiler.Kind]string{
+		profiler.KindProducer: "mllp: {address: 'lab:2575'}", profiler.KindService: "produce: {mllp: {address: 'lab:2575'}}",
+	} {
+		if notes := made.Notes(spec(t, kind, step)); len(notes) != 1 || !strings.Contains(notes[0], "can repeat a message") {
+			t.Errorf("%s: %q", step, notes)
+		}
 	}
 }

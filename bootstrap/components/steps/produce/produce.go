@@ -42,6 +42,13 @@ func Definition(definitions []component.Definition) component.Definition {
 		built, err := definition.BuildParsed(own, env)
 		producer, _ := built.(component.Producer) // BuildParsed has checked the kind
 		return &Service{Producer: producer, prefix: name + "."}, err
+	}).Declaring(func(options *component.Config, env component.Env) (declared component.Declaration) {
+		for name, definition := range producers {
+			if options.Has(name) && definition.Declare != nil {
+				declared.Notes = definition.Declare(options.Object(name), env).Notes
+			}
+		}
+		return declared
 	})
 }
 
