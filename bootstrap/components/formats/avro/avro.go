@@ -1,6 +1,6 @@
 // Package avro has the services that convert between Avro and JSON, with a schema registry or a schema file.
 //
-// The library github.com/twmb/avro parses schemas, and supplies their defaults and the compression of container files. Values are converted
+// The library github.com/twmb/avro parses schemas, and supplies the compression of container files. Values are converted
 // here, directly between the binary form and JSON. The library's Go values would round floats and times, and would be allocated before their
 // size is known.
 package avro

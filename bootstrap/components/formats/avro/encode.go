@@ -213,10 +213,15 @@ func (e *encoder) duration(object map[string]any) error {
 	return nil
 }
 
-func (e *encoder) array(element *schema, items []any) error {
-	if len(items) > 0 {
-		e.out = binary.AppendVarint(e.out, int64(len(items)))
+// beginBlock begins the only block of an array or a map. An empty one has no block.
+func (e *encoder) beginBlock(count int) {
+	if count > 0 {
+		e.out = binary.AppendVarint(e.out, int64(count))
 	}
+}
+
+func (e *encoder) array(element *schema, items []any) error {
+	e.beginBlock(len(items))
 	for i, item := range items {
 		if err := e.value(element, item); err != nil {
 			return below(strconv.Itoa(i), err)
@@ -228,9 +233,7 @@ func (e *encoder) array(element *schema, items []any) error {
 
 // entries sorts the keys, so that equal values give equal bytes.
 func (e *encoder) entries(element *schema, object map[string]any) error {
-	if len(object) > 0 {
-		e.out = binary.AppendVarint(e.out, int64(len(object)))
-	}
+	e.beginBlock(len(object))
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		e.out = appendBytes(e.out, key)
 		if err := e.value(element, object[key]); err != nil {
@@ -278,7 +281,7 @@ func checkFields(s *schema, object map[string]any) error {
 // absent writes a field for which an object has no key.
 func (e *encoder) absent(f field) error {
 	if f.fallback != nil {
-		data, err := f.fallback()
+		data, err := f.fallback.binary()
 		if err != nil {
 			return misfit("the field is missing, and its default cannot be written: %v", err)
 		}

@@ -156,7 +156,7 @@ func (r *registry) schemaByID(ctx context.Context, id int32) (*schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	parsed, size, err := r.resolve(ctx, found, parseWritersSchema)
+	parsed, size, err := r.resolve(ctx, found)
 	if err != nil {
 		return nil, fmt.Errorf("schema %d: %w", id, err)
 	}
@@ -170,7 +170,7 @@ func (r *registry) schemaByID(ctx context.Context, id int32) (*schema, error) {
 }
 
 // resolve parses a schema with its references, and also returns the size of their texts. A schema that cannot be used is a content error.
-func (r *registry) resolve(ctx context.Context, root entry, parse func(texts ...string) (*schema, error)) (*schema, int, error) {
+func (r *registry) resolve(ctx context.Context, root entry) (*schema, int, error) {
 	var texts []string
 	seen := map[reference]bool{}
 	var add func(entry) error
@@ -209,7 +209,7 @@ func (r *registry) resolve(ctx context.Context, root entry, parse func(texts ...
 	if err := add(root); err != nil {
 		return nil, 0, err
 	}
-	parsed, err := parse(texts...)
+	parsed, err := parseWritersSchema(texts...)
 	return parsed, sizeOf(texts), component.Content(err)
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/avro"
 )
@@ -16,7 +15,7 @@ const maxSchemaSize = 4 << 20
 
 var errLargeSchema = fmt.Errorf("the schema is larger than %d MiB", maxSchemaSize>>20)
 
-// schema is one type of an Avro schema. A recursive type is a cycle. It is read-only after parseSchema.
+// schema is one type of an Avro schema. A recursive type is a cycle. It is read-only after parsing.
 type schema struct {
 	// base is the name of a primitive type, or record, enum, array, map, fixed or union.
 	base string
@@ -25,8 +24,9 @@ type schema struct {
 	// logical is the logical type, or "" if there is none or the specification says to ignore it.
 	logical string
 
-	fields  []field
-	symbols []string
+	fields     []field
+	fieldNames map[string]bool
+	symbols    []string
 	// element is the type of the items of an array, or of the values of a map.
 	element *schema
 	union   *union
@@ -38,16 +38,30 @@ type schema struct {
 type field struct {
 	name   string
 	schema *schema
-	// fallback returns the default in the binary form. It is nil if the field has none.
-	fallback func() ([]byte, error)
+	// fallback is nil if the field has no default.
+	fallback *fallback
 }
 
-func (s *schema) hasField(name string) bool {
-	return slices.ContainsFunc(s.fields, func(f field) bool { return f.name == name })
-}
+func (s *schema) hasField(name string) bool { return s.fieldNames[name] }
 
-// parseSchema parses the last text. The others define the names that it refers to, each after those that it needs itself.
+// parseSchema is parseWritersSchema for a file of the user, in which any mistake is reported at once.
 func parseSchema(texts ...string) (*schema, error) {
+	parsed, err := parseWritersSchema(texts...)
+	if err != nil {
+		return nil, err
+	}
+	var cache avro.SchemaCache
+	for _, text := range texts {
+		if _, err := cache.Parse(text, avro.WithLaxNames(nil)); err != nil {
+			return nil, explainInvalid(text, err)
+		}
+	}
+	return parsed, nil
+}
+
+// parseWritersSchema parses the last text. The others define the names that it refers to, each after those that it needs itself. A default that
+// does not fit its field is an error only for a value that needs it.
+func parseWritersSchema(texts ...string) (*schema, error) {
 	if sizeOf(texts) > maxSchemaSize {
 		return nil, errLargeSchema
 	}
@@ -55,7 +69,11 @@ func parseSchema(texts ...string) (*schema, error) {
 	var root *avro.SchemaNode
 	c := compiler{definitions: map[string]*avro.SchemaNode{}, compiled: map[string]*schema{}}
 	for _, text := range texts {
-		parsed, err := cache.Parse(text, avro.WithLaxNames(nil)) // older writers have allowed names such as order-id
+		relaxed, err := relax(text)
+		if err != nil {
+			return nil, err
+		}
+		parsed, err := cache.Parse(relaxed, avro.WithLaxNames(nil)) // older writers have allowed names such as order-id
 		if err != nil {
 			return nil, explainInvalid(text, err)
 		}
@@ -72,39 +90,6 @@ func explainInvalid(text string, err error) error {
 		return fmt.Errorf("the schema is not valid JSON: line %d: %w", 1+strings.Count(text[:max(syntax.Offset-1, 0)], "\n"), syntax)
 	}
 	return fmt.Errorf("the schema is not valid: %w", err)
-}
-
-// parseWritersSchema is parseSchema for reading, which needs no defaults. Many writers accept a default that does not fit its field.
-func parseWritersSchema(texts ...string) (*schema, error) {
-	parsed, err := parseSchema(texts...)
-	if err == nil || errors.Is(err, errLargeSchema) {
-		return parsed, err
-	}
-	var stripped []string
-	for _, text := range texts {
-		var tree any
-		if json.Unmarshal([]byte(text), &tree) != nil {
-			return nil, err
-		}
-		removeDefaults(tree)
-		plain, _ := json.Marshal(tree) // it was JSON before
-		stripped = append(stripped, string(plain))
-	}
-	return parseSchema(stripped...)
-}
-
-func removeDefaults(tree any) {
-	switch tree := tree.(type) {
-	case map[string]any:
-		delete(tree, "default")
-		for _, inner := range tree {
-			removeDefaults(inner)
-		}
-	case []any:
-		for _, inner := range tree {
-			removeDefaults(inner)
-		}
-	}
 }
 
 func sizeOf(texts []string) (size int) {
@@ -202,16 +187,17 @@ func (c *compiler) named(name string) *schema {
 		return s
 	}
 	// A union inside a recursive record needs the names of all its fields.
-	s.base, s.fields = "record", make([]field, len(node.Fields))
+	s.base, s.fields, s.fieldNames = "record", make([]field, len(node.Fields)), map[string]bool{}
 	for i := range node.Fields {
 		s.fields[i].name = node.Fields[i].Name
-		if node.Fields[i].HasDefault {
-			s.fields[i].fallback = sync.OnceValues(func() ([]byte, error) { return encodeDefault(*node, i) })
-		}
+		s.fieldNames[node.Fields[i].Name] = true
 	}
 	namespace := name[:max(strings.LastIndexByte(name, '.'), 0)]
 	for i := range node.Fields {
 		s.fields[i].schema = c.compile(&node.Fields[i].Type, namespace)
+		if text, has := node.Fields[i].Props[defaultProperty].(string); has {
+			s.fields[i].fallback = newFallback(s.fields[i].schema, text)
+		}
 	}
 	return s
 }
@@ -226,14 +212,4 @@ func (c *compiler) describe(node *avro.SchemaNode, name string) *schema {
 		c.err = fmt.Errorf("the schema has a decimal with a scale above %d", maxDigits)
 	}
 	return s
-}
-
-// encodeDefault lets the library write a record that has only one of the fields, and no value for it.
-func encodeDefault(record avro.SchemaNode, index int) ([]byte, error) {
-	record.Name, record.Aliases, record.Fields = record.Name+"_default_", nil, record.Fields[index:index+1]
-	alone, err := record.Schema(avro.WithLaxNames(nil))
-	if err != nil {
-		return nil, err
-	}
-	return alone.Encode(map[string]any{})
 }

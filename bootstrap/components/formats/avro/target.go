@@ -136,7 +136,7 @@ func (t *target) latest(ctx context.Context, r *registry) (int32, *schema, error
 	if known := t.known.Load(); known != nil && known.id == *found.ID {
 		return known.id, known.schema, nil
 	}
-	parsed, _, err := r.resolve(ctx, found, parseSchema)
+	parsed, _, err := r.resolve(ctx, found)
 	if unusable, is := errors.AsType[*component.ContentError](err); is { // no message is at fault, so all wait
 		err = unusable.Err
 		r.note(err)

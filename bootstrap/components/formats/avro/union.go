@@ -86,18 +86,16 @@ type union struct {
 
 func newUnion(branches []*schema) *union {
 	u := &union{branches: branches}
-	names := map[string]bool{}
 	for i, branch := range branches {
 		usual, rare := branch.forms()
 		u.usual[usual], u.rare[rare] = append(u.usual[usual], i), append(u.rare[rare], i)
-		names[branch.name] = true
 	}
 	for f := formNull; f < formCount; f++ {
 		u.wraps = u.wraps || len(u.usual[f])+len(u.rare[f]) > 1
 	}
 	if objects := u.usual[formObject]; len(objects) == 1 {
 		only := branches[objects[0]]
-		u.hidesWrappers = only.base != "record" || slices.ContainsFunc(only.fields, func(f field) bool { return names[f.name] })
+		u.hidesWrappers = only.base != "record" || slices.ContainsFunc(branches, func(branch *schema) bool { return only.hasField(branch.name) })
 	}
 	return u
 }
