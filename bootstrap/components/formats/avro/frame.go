@@ -5,6 +5,12 @@ import "encoding/binary"
 // headerSize is the size of what precedes a value in Confluent's wire format: a zero, and the id of the schema.
 const headerSize = 5
 
+// Confluent's serializers can set these Kafka headers in place of a frame.
+const (
+	headerKeyID   = "__key_schema_id"
+	headerValueID = "__value_schema_id"
+)
+
 // frameID returns the id of the schema, if data can be in Confluent's wire format.
 func frameID(data []byte) (id int32, isFramed bool) {
 	if len(data) < headerSize || data[0] != 0 {

@@ -75,6 +75,9 @@ type decoded struct {
 func (r *reader) read(ctx context.Context, m *meter, part *component.Message) ([]*component.Message, error) {
 	key := part.Metadata[metaKey]
 	hasKey := r.readsKey && key != nil
+	if err := r.refuseIDsInHeaders(part, hasKey); err != nil {
+		return nil, err
+	}
 	if hasKey {
 		var err error
 		if key, err = r.readKey(ctx, m, key); err != nil {
@@ -99,6 +102,20 @@ func (r *reader) read(ctx context.Context, m *meter, part *component.Message) ([
 		}
 	}
 	return made, nil
+}
+
+// refuseIDsInHeaders keeps data without a frame from being read with a wrong schema. A record that begins with nulls looks like a frame.
+func (r *reader) refuseIDsInHeaders(part *component.Message, hasKey bool) error {
+	const reason = "the id of the schema is in the header %s, which is not supported; let the sender put it before the data"
+	switch {
+	case r.registry == nil:
+		return nil
+	case hasKey && part.Metadata[headerKeyID] != nil:
+		return misfit(reason, headerKeyID)
+	case !isTombstone(part) && part.Metadata[headerValueID] != nil:
+		return misfit(reason, headerValueID)
+	}
+	return nil
 }
 
 func (r *reader) readKey(ctx context.Context, m *meter, key any) (any, error) {

@@ -324,6 +324,22 @@ func TestKeysAndTombstones(t *testing.T) {
 	}
 }
 
+func TestIDInAHeader(t *testing.T) {
+	r := newFakeRegistry(t, httptest.NewServer)
+	r.add("v", entry{Schema: numbered})
+	lookalike := framed(1, "\x02")
+	for _, c := range []struct {
+		options, header string
+		fails           bool
+	}{{"", headerValueID, true}, {", key: true", headerKeyID, true}, {"", headerKeyID, false}} {
+		part := &component.Message{Content: []byte(lookalike), Metadata: map[string]any{metaKey: lookalike, c.header: "\x01a GUID of 16 bytes"}}
+		part = must(open(t, reading, "", "registry: "+r.URL+c.options).Process(t.Context(), []*component.Message{part}))[0]
+		if component.IsContent(part.Err) != c.fails {
+			t.Errorf("%+v: got %s, %v", c, part.Content, part.Err)
+		}
+	}
+}
+
 func TestLoginAndTLS(t *testing.T) {
 	const password = "open-sesame-7Qx"
 	r, elsewhere := newFakeRegistry(t, httptest.NewTLSServer), newFakeRegistry(t, httptest.NewServer)
