@@ -246,6 +246,14 @@ func TestMethod(t *testing.T) {
 	}
 }
 
+func TestMethodCutsNoContinuedValue(t *testing.T) {
+	const raw, cut = msh + "OBX|1||||whole\rOBX|2||||Secret\rADD| continued||||||F\rADD|!\r", failed + "segment 3 continues in ADD"
+	for address, want := range map[string]string{"OBX-5": `"whole"`, "OBX[2]-1": `"2"`, "OBX[2]-5": cut, "OBX[*]-11": cut, "ADD-7": `"F"`} {
+		expect(t, address, evaluate(`this.hl7("`+address+`")`, raw), want)
+		expect(t, address, evaluate(`this.hl7("`+address+`")`, outcome(t, "hl7", "", raw)), want)
+	}
+}
+
 func TestBatches(t *testing.T) {
 	const fhs, bhs = "FHS|^~\\&|||||||||F1\r", "BHS|^~\\&|||||||||B1\r"
 	for file, want := range map[string]string{

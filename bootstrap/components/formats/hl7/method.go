@@ -91,6 +91,23 @@ func (q *query) selects(tag string) bool {
 	return q.occurrence == every || q.occurrence == q.seen
 }
 
+// tagAddendum is that of a segment which continues the one before it, from the middle of a value if need be.
+const tagAddendum = "ADD"
+
+var errContinued = errors.New("continues in ADD, so the value may be incomplete; have the sender write the segment in one piece, or join the keys of the JSON form")
+
+// isCut reports whether the segment that follows a selected one may have a part of the field.
+func (q *query) isCut(nextTag string, lastField func() int) bool {
+	return nextTag == tagAddendum && q.tag != tagAddendum && q.place[atField] >= lastField()
+}
+
+func (s segment) lastField() int {
+	if len(s.leaves) == 0 {
+		return 0
+	}
+	return s.leaves[len(s.leaves)-1].place[atField]
+}
+
 func (q *query) add(syntax *er7.Syntax, leaves []leaf) error {
 	values, err := q.values(syntax, leaves)
 	q.found = append(q.found, values...)
@@ -115,6 +132,9 @@ func (q *query) inObject(object map[string]any) error {
 			continue
 		}
 		s, err := segmentOf(i+1, value)
+		if err == nil && i+1 < len(segments) && q.isCut(tagOf(segments[i+1]), s.lastField) {
+			err = fmt.Errorf("segment %d %w", i+1, errContinued)
+		}
 		if err == nil {
 			err = q.add(syntax, s.leaves)
 		}
@@ -138,14 +158,24 @@ func (q *query) inMessage(content []byte, encoding string) error {
 	if err != nil {
 		return err
 	}
-	number := 0
+	number, wasSelected := 0, false
+	var previous er7.Segment
+	lastField := func() (last int) {
+		for n := range previous.Fields() {
+			last = n
+		}
+		return last
+	}
 	for segment := range s.Segments() {
+		if wasSelected && q.isCut(segment.ID(), lastField) {
+			return fmt.Errorf("segment %d %w", number, errContinued)
+		}
 		number++
 		isDone := q.occurrence != every && q.seen >= q.occurrence
 		if err := s.checkSegment(number, segment); err != nil && (!isDone || errors.Is(err, errSeveral)) {
 			return err
 		}
-		if !q.selects(segment.ID()) {
+		if previous, wasSelected = segment, q.selects(segment.ID()); !wasSelected {
 			continue
 		}
 		if err := q.inSegment(s, segment); err != nil {
