@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,7 +44,15 @@ type sent struct {
 // controlKey stands for a control id of any length.
 type controlKey [sha256.Size]byte
 
-func keyOf(controlID string) controlKey { return sha256.Sum256([]byte(controlID)) }
+// keyOf leaves out what receivers such as HAPI do not copy to MSA-2: the spaces around a control id, and all from its first delimiter on.
+// Control ids that differ only there do not share a connection.
+func keyOf(controlID string) controlKey {
+	controlID = strings.TrimSpace(controlID)
+	if end := strings.IndexAny(controlID, "^~&"); end > 0 {
+		controlID = strings.TrimSpace(controlID[:end])
+	}
+	return sha256.Sum256([]byte(controlID))
+}
 
 // link is one connection to a receiver. It does not carry a control id that it remembers, so an acknowledgement belongs to at most one
 // message. Calls of its methods must not overlap.

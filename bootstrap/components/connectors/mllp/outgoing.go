@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mllp/ack"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mllp/frame"
@@ -35,7 +38,7 @@ func prepare(content []byte) (outgoing, error) {
 	if err != nil {
 		return outgoing{}, err
 	}
-	if header.ControlID() == "" {
+	if strings.TrimSpace(header.ControlID()) == "" {
 		return outgoing{}, errors.New("MSH-10 is empty, so no acknowledgement could name the message; give it a control id")
 	}
 	return outgoing{frame: frame.Wrap(wire), controlID: header.ControlID(), confirms: header.Request().Confirms()}, nil
@@ -43,11 +46,11 @@ func prepare(content []byte) (outgoing, error) {
 
 // onWire returns a message that begins with MSH and ends its segments with CR, as receivers require. One that has this form is not changed.
 func onWire(content []byte, message *er7.Message) (wire []byte, err error) {
-	converts, n := message.Syntax.Ending != "\r", 0
+	converts, n, end := message.Syntax.Ending != "\r", 0, 0
 	for segment := range message.Segments() {
-		n++
-		if n > 1 && segment.ID() == "MSH" {
-			return nil, fmt.Errorf("segment %d is a second MSH; split the content into messages, as records: hl7 does", n)
+		n, end = n+1, segment.End()
+		if n > 1 && hasHeader(segment) {
+			return nil, fmt.Errorf("segment %d has a second MSH; split the content into messages, as records: hl7 does", n)
 		}
 		if !converts {
 			continue
@@ -57,8 +60,24 @@ func onWire(content []byte, message *er7.Message) (wire []byte, err error) {
 		}
 		wire = append(append(wire, segment.Raw...), '\r')
 	}
-	if !converts {
-		return content[message.Header.Offset:], nil
+	switch rest := content[end:]; {
+	case converts:
+		return wire, nil
+	case len(rest) > 0 && (rest[0] != '\r' || len(bytes.Trim(rest, "\r\n")) > 0): // a receiver would take the end of a file for data
+		return slices.Concat(content[message.Header.Offset:end], []byte("\r")), nil
 	}
-	return wire, nil
+	return content[message.Header.Offset:], nil
+}
+
+var headerLine = regexp.MustCompile(`^\x{FEFF}?MSH[[:punct:]]{3}`)
+
+// hasHeader also finds an MSH after LF or a byte order mark, which separate the messages of many files. A receiver would acknowledge the
+// first message, and take the others for a part of it.
+func hasHeader(segment er7.Segment) bool {
+	for line := range bytes.Lines(segment.Raw) {
+		if headerLine.Match(line) {
+			return true
+		}
+	}
+	return segment.ID() == "MSH"
 }

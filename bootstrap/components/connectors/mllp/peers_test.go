@@ -94,6 +94,8 @@ func TestHAPIReceives(t *testing.T) {
 	if got, err := os.ReadFile(file); string(got) != sent || !strings.Contains(out.notes.String(), "about "+patient) {
 		t.Errorf("HAPI has %q, %v; the notes are %s", got, err, out.notes)
 	}
+	// HAPI does not copy these control ids as they are.
+	must(t, errors.Join(out.produce("c", admission("  42", "")), out.produce("d", admission("43^A", ""))))
 	// HAPI cannot parse this one.
 	if err := out.produce("b", strings.Replace(admission("b", ""), "2.5.1", "9.9", 1)); !component.IsContent(err) {
 		t.Errorf("an unknown version: %v", err)

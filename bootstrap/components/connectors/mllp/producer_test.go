@@ -150,6 +150,21 @@ func TestOnlyItsOwnAcknowledgementCounts(t *testing.T) {
 	}
 }
 
+func TestReceiverThatShortensTheControlID(t *testing.T) {
+	t.Parallel()
+	r := startReceiver(t, func(to peer, controlID string) {
+		first, _, _ := strings.Cut(controlID, "^")
+		acceptAll(to, strings.TrimSpace(first))
+	})
+	out := newOutlet(t, r.address, "", 0)
+	for _, controlID := range []string{"  1", "2^A", "2^B"} {
+		must(t, out.produce("a", admission(controlID, "")))
+	}
+	if got := r.arrivals.String(); got != "1:  1,1:2^A,2:2^B" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestSilenceIsAnOutage(t *testing.T) {
 	t.Parallel()
 	r := startReceiver(t, func(to peer, controlID string) {
@@ -236,7 +251,15 @@ func TestPrepare(t *testing.T) {
 		strings.ReplaceAll(sound, "\r", "\n"):       "\v" + sound + "\x1c\r",
 		strings.ReplaceAll(sound, "\r", "\r\n"):     "\v" + sound + "\x1c\r",
 		strings.Replace(sound+"NTE", "\r", "\n", 1): "segment 2 contains a CR",
-		sound + sound:                               "segment 3 is a second MSH",
+		sound + sound:                               "segment 3 has a second MSH",
+		sound + "\n" + sound:                        "segment 3 has a second MSH",
+		sound + "\xef\xbb\xbf" + sound:              "segment 3 has a second MSH",
+		sound + "NTE|a\n" + sound:                   "segment 3 has a second MSH",
+		sound + "NTE|a\nMSH-9 is":                   "\v" + sound + "NTE|a\nMSH-9 is\x1c\r",
+		sound + "NTE|a\n":                           "\v" + sound + "NTE|a\r\x1c\r",
+		sound + "\x1a":                              "\v" + sound + "\x1c\r",
+		sound + "\n":                                "\v" + sound + "\n\x1c\r",
+		admission(" ", ""):                          "MSH-10 is empty",
 		sound + "NTE|\x1c":                          "is 0x1C",
 		sound + "NTE|\v":                            "is 0x0B",
 		admission("", ""):                           "MSH-10 is empty",
