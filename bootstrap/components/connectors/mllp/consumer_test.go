@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -195,15 +196,37 @@ func TestOrderAcrossReconnections(t *testing.T) {
 	}
 }
 
+func TestFrameThatIsStillArrivingKeepsItsPlace(t *testing.T) {
+	t.Parallel()
+	in := newInlet(t, "")
+	old := in.dial()
+	_, _ = io.WriteString(old, "\v"+admission(1, "NE|NE"))
+	in.dial().send(admission(2, "NE|NE"))
+	for range 3 * quietLooks {
+		time.Sleep(lookEvery)
+		_, _ = io.WriteString(old, "x")
+	}
+	_, _ = io.WriteString(old, "\x1c\r")
+	in.settle(1, nil)
+	in.settle(2, nil)
+}
+
 func TestWatch(t *testing.T) {
 	own, other, working := sender{"HIS", "A"}, sender{"HIS", "B"}, make(chan struct{})
-	const never = 1000
+	const never = 5000
+	clock := func(look uint64) time.Time { return time.Unix(1, 0).Add(time.Duration(look) * lookEvery) }
+	relay := &activity{}
+	relay.begin(own)
+	relay.begin(other)
 	for name, c := range map[string]struct {
 		at   func(look uint64) progress
 		want uint64
 	}{
 		"ended":          {func(uint64) progress { return progress{ended: true} }, 1},
 		"another sender": {func(uint64) progress { return progress{sender: other, begun: 1, working: working} }, 1},
+		"relaying":       {func(uint64) progress { return relay.now() }, never},
+		"stalled frame":  {func(uint64) progress { return progress{framed: clock(0), heard: clock(0)} }, uint64(arrivalPause/lookEvery) + quietLooks},
+		"endless frame":  {func(n uint64) progress { return progress{framed: clock(0), heard: clock(n)} }, uint64(arrivalLasts/lookEvery) + quietLooks},
 		"silent":         {func(uint64) progress { return progress{} }, quietLooks + 1},
 		"idle":           {func(uint64) progress { return progress{sender: own, begun: 3, confirmed: 3} }, quietLooks + 1},
 		"waiting":        {func(uint64) progress { return progress{sender: own, begun: 1, working: working} }, never},
@@ -211,7 +234,7 @@ func TestWatch(t *testing.T) {
 		"in use":         {func(n uint64) progress { return progress{sender: own, begun: 1 + n, confirmed: n, working: working} }, aliveLooks + 1},
 	} {
 		w, look := watch{sender: own, last: c.at(0)}, uint64(1)
-		for look < never && !w.mayPass(c.at(look)) {
+		for look < never && !w.mayPass(c.at(look), clock(look)) {
 			look++
 		}
 		if look != c.want {
@@ -284,6 +307,31 @@ func TestSilentConnectionsLockNobodyOut(t *testing.T) {
 	in.expect(late, "AA 2")
 	in.expect(regular, "AA 1", "AA 3")
 	in.expect(oldest, "end")
+}
+
+func TestConnectionsThatAreNeverClosedLockNobodyOut(t *testing.T) {
+	s := &server{consumer: &consumer{}}
+	connect := func(host string) *session {
+		conn, _ := net.Pipe()
+		next := newSession(s, conn)
+		next.remoteIP = host
+		if !s.admit(next) {
+			t.Fatalf("a connection of %s is refused", host)
+		}
+		next.activity.hear()
+		next.activity.begin(sender{})
+		return next
+	}
+	regular, waiting, idle := connect("regular"), connect("careless"), connect("careless")
+	regular.activity.finish(true)
+	idle.activity.finish(true)
+	for range maxSessions - 3 {
+		connect("careless").activity.finish(true)
+	}
+	connect("new")
+	if !slices.Contains(s.sessions, regular) || !slices.Contains(s.sessions, waiting) || slices.Contains(s.sessions, idle) {
+		t.Error("want the oldest idle connection of the host with the most closed")
+	}
 }
 
 func TestSample(t *testing.T) {

@@ -77,12 +77,12 @@ func (s *server) accept(ctx context.Context) {
 	}
 }
 
-// admit adds a session. At the limit it replaces the oldest that has not sent a message, so that such connections cannot lock senders out.
+// admit adds a session. At the limit it replaces one that is not in use, so that such connections cannot lock senders out.
 func (s *server) admit(next *session) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.sessions) >= maxSessions {
-		i := slices.IndexFunc(s.sessions, func(old *session) bool { return old.activity.now().begun == 0 })
+		i := s.spareLocked()
 		if i < 0 {
 			return false
 		}
@@ -91,6 +91,28 @@ func (s *server) admit(next *session) bool {
 	}
 	s.sessions = append(s.sessions, next)
 	return true
+}
+
+// spareLocked returns the index of the oldest session that has not sent a message. Without one, it is that which has been idle longest among
+// those of the host with the most, since some senders never close a connection. It is -1 if all of those have a message.
+func (s *server) spareLocked() int {
+	counts, most := map[string]int{}, 0
+	for i, old := range s.sessions {
+		if old.activity.now().begun == 0 {
+			return i
+		}
+		counts[old.remoteIP]++
+		most = max(most, counts[old.remoteIP])
+	}
+	spare, now := -1, time.Now()
+	var since time.Time
+	for i, old := range s.sessions {
+		p := old.activity.now()
+		if counts[old.remoteIP] == most && p.working == nil && !p.isArriving(now) && (spare < 0 || p.heard.Before(since)) {
+			spare, since = i, p.heard
+		}
+	}
+	return spare
 }
 
 func (s *server) remove(ended *session) {

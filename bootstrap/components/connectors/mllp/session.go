@@ -60,6 +60,8 @@ type socket struct {
 	net.Conn
 	// inFrame is set while reads have a timeout. Only the session's goroutine uses it.
 	inFrame bool
+	// activity is told of the reads inside a frame.
+	activity *activity
 
 	mu sync.Mutex
 	// interrupt ends the session's waits. stopped is set when the consumer closes. Both are guarded by mu.
@@ -71,6 +73,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	var deadline time.Time
 	if s.inFrame {
 		deadline = time.Now().Add(senderTimeout)
+		s.activity.hear()
 	}
 	s.mu.Lock()
 	if !s.stopped {
@@ -117,7 +120,8 @@ func (s *socket) life(ctx context.Context) context.Context {
 }
 
 func newSession(from *server, conn net.Conn) *session {
-	s := &session{server: from, socket: &socket{Conn: conn, interrupt: func() {}}, activity: &activity{}}
+	s := &session{server: from, activity: &activity{}}
+	s.socket = &socket{Conn: conn, activity: s.activity, interrupt: func() {}}
 	s.remoteIP, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // that of TCP has a port
 	s.conn = s.socket
 	if from.tls != nil {
@@ -170,6 +174,7 @@ func (s *session) next(ctx context.Context, frames *frame.Reader) bool {
 		return false
 	}
 	s.socket.inFrame = true
+	s.activity.hear()
 	content, err := frames.Content()
 	if err != nil && !errors.Is(err, frame.ErrTooLarge) {
 		if ctx.Err() == nil {

@@ -22,18 +22,32 @@ const (
 	aliveLooks = 40
 )
 
+// A frame that is still arriving may be the last of a connection that its sender has closed. One that never ends must not hold others up.
+const (
+	// arrivalPause is the longest pause of such a frame, and arrivalLasts how long it is awaited at most.
+	arrivalPause = time.Second
+	arrivalLasts = 10 * time.Second
+)
+
 // sender is MSH-3 and MSH-4.
 type sender struct{ application, facility string }
 
 // progress is the state of a connection at one moment.
 type progress struct {
-	// sender is that of the latest message.
+	// sender is that of the latest message. relays is set if an earlier one had another, so that the next may have any.
 	sender sender
+	relays bool
+	// framed is when the first frame after the latest message began, or zero. heard is when a frame last began or grew.
+	framed, heard time.Time
 	// begun counts the messages, and confirmed those whose acknowledgement was written.
 	begun, confirmed uint64
 	// working is closed at the end of the current message. It is nil between messages.
 	working chan struct{}
 	ended   bool
+}
+
+func (p progress) isArriving(now time.Time) bool {
+	return !p.framed.IsZero() && now.Sub(p.framed) < arrivalLasts && now.Sub(p.heard) < arrivalPause
 }
 
 // activity lets other connections follow the progress of one. It is safe for concurrent use.
@@ -48,10 +62,21 @@ func (a *activity) now() progress {
 	return a.current
 }
 
+// hear notes that a frame has begun or grown.
+func (a *activity) hear() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.current.heard = time.Now()
+	if a.current.framed.IsZero() {
+		a.current.framed = a.current.heard
+	}
+}
+
 func (a *activity) begin(from sender) (isFirst bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.current.sender, a.current.working = from, make(chan struct{})
+	a.current.relays = a.current.relays || a.current.begun > 0 && a.current.sender != from
+	a.current.sender, a.current.working, a.current.framed = from, make(chan struct{}), time.Time{}
 	a.current.begun++
 	return a.current.begun == 1
 }
@@ -82,8 +107,8 @@ type watch struct {
 }
 
 // mayPass takes the next look.
-func (w *watch) mayPass(p progress) bool {
-	if p.ended || p.begun > 0 && p.sender != w.sender {
+func (w *watch) mayPass(p progress, now time.Time) bool {
+	if p.ended || p.begun > 0 && p.sender != w.sender && !p.relays {
 		return true
 	}
 	hasConfirmed := p.confirmed != w.last.confirmed
@@ -91,7 +116,7 @@ func (w *watch) mayPass(p progress) bool {
 		w.answered++
 	}
 	w.quiet++
-	if p.working != nil || p.begun != w.last.begun {
+	if p.working != nil || p.begun != w.last.begun || p.isArriving(now) {
 		w.quiet = 0
 	}
 	w.last = p
@@ -109,7 +134,7 @@ func awaitPredecessors(ctx context.Context, from sender, earlier []*activity) {
 		all = append(all, watched{a, &watch{sender: from, last: a.now()}})
 	}
 	for {
-		all = slices.DeleteFunc(all, func(w watched) bool { return w.watch.mayPass(w.now()) })
+		all = slices.DeleteFunc(all, func(w watched) bool { return w.watch.mayPass(w.now(), time.Now()) })
 		if len(all) == 0 || !wait.Sleep(ctx, lookEvery) {
 			return
 		}
