@@ -131,8 +131,10 @@ func TestIdentify(t *testing.T) {
 			t.Errorf("%s does not count", old)
 		}
 	}
-	if id("|7|", "||") == id("|7|", "||", "20260301", "20260302") {
-		t.Error("MSH-7 does not count without a control id")
+	for _, none := range []string{"||", "|  |", `|""|`} {
+		if id("|7|", none) == id("|7|", none, "20260301", "20260302") {
+			t.Errorf("MSH-7 does not count with the control id %s", none)
+		}
 	}
 }
 

@@ -77,7 +77,7 @@ func (h Header) Request() Request {
 // Nodes of different versions compare ids, so the calculation must never change.
 func (h Header) Identify(message []byte) string {
 	sum := sha256.New()
-	if sent := h.field(fieldTime); h.ControlID() != "" {
+	if sent, id := h.field(fieldTime), strings.TrimSpace(h.ControlID()); id != "" && id != er7.Null {
 		_, _ = sum.Write(message[:sent.Offset]) // a hash never fails
 		message = message[sent.End():]
 	}
