@@ -48,6 +48,7 @@ type entry struct {
 	Schema     string      `json:"schema"`
 	SchemaType string      `json:"schemaType"`
 	References []reference `json:"references"`
+	RuleSet    ruleSet     `json:"ruleSet"`
 }
 
 type reference struct {
@@ -177,6 +178,9 @@ func (r *registry) resolve(ctx context.Context, root entry) (*schema, int, error
 	add = func(e entry) error {
 		if e.SchemaType != "" && e.SchemaType != "AVRO" {
 			return component.Content(fmt.Errorf("its type is %.40q, not Avro", e.SchemaType))
+		}
+		if err := e.RuleSet.check(); err != nil {
+			return component.Content(err)
 		}
 		for _, next := range e.References {
 			if seen[next] {

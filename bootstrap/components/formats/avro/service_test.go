@@ -283,6 +283,17 @@ func TestRegistering(t *testing.T) {
 	open(t, formatting, reordered, options+", register: true").expect(framed(2, "\x02"), `{"n":1}`)
 }
 
+func TestARuleThatChangesValuesIsNotIgnored(t *testing.T) {
+	r := newFakeRegistry(t, httptest.NewServer)
+	r.add("secret", entry{Schema: numbered, RuleSet: ruleSet{Domain: []rule{{Name: "encrypt", Kind: "TRANSFORM"}}}})
+	r.add("open", entry{Schema: numbered, RuleSet: ruleSet{Domain: []rule{{Kind: "TRANSFORM", Disabled: true}, {Kind: "CONDITION"}}}})
+	open(t, reading, "", "registry: "+r.URL).expect(`failed: …rule "encrypt"… {"n":1}`, framed(1, "\x02"), framed(2, "\x02"))
+	for _, options := range []string{"registry: " + r.URL, "schema: s.avsc, registry: " + r.URL} {
+		open(t, formatting, numbered, options+", subject: secret").expect(`outage: …rule "encrypt"…`, `{"n":1}`)
+		open(t, formatting, numbered, options+", subject: open").expect(framed(2, "\x02"), `{"n":1}`)
+	}
+}
+
 func TestKeysAndTombstones(t *testing.T) {
 	r := newFakeRegistry(t, httptest.NewServer)
 	r.add("k", entry{Schema: numbered})

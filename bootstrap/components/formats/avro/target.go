@@ -157,7 +157,7 @@ func (t *target) lookUp(ctx context.Context, r *registry) (int32, error) {
 	if isUnregistered(err) {
 		switch latest, failure := t.latestEntry(ctx, r); {
 		case failure == nil && isSameJSON(latest.Schema, t.file.text):
-			return *latest.ID, nil
+			return t.idOf(latest, r)
 		case failure == nil: // the subject exists, although Apicurio has reported otherwise
 			err = &refusal{code: codeUnknownSchema, summary: "no version is equal to it"}
 		case !isUnregistered(failure):
@@ -187,6 +187,16 @@ func isSameJSON(a, b string) bool {
 func (t *target) post(ctx context.Context, r *registry, route, text string) (int32, error) {
 	found, err := r.call(ctx, subjectPath(t.subject)+route, text, hasID)
 	if err != nil {
+		return 0, err
+	}
+	return t.idOf(found, r)
+}
+
+// idOf returns the id of a version, unless a rule prevents writing with it. No message is at fault then, so all wait.
+func (t *target) idOf(found entry, r *registry) (int32, error) {
+	if err := found.RuleSet.check(); err != nil {
+		err = fmt.Errorf("schema %d of the subject %s: %w", *found.ID, t.subject, err)
+		r.note(err)
 		return 0, err
 	}
 	return *found.ID, nil
