@@ -68,6 +68,7 @@ function totals({ w, load, counts, perSecond }) {
   }
   if (count(w.held) > 0) parts.push(`${number(w.held)} held`);
   if (load && count(load.refused) > 0) parts.push(`${plural(load.refused, 'request')} refused`);
+  if (load && count(load.turnedAway) > count(load.refused)) parts.push(`${plural(load.turnedAway, 'request')} turned away`);
   parts.push(...turnTotals(w));
   if (count(w.restarts) > 0) parts.push(plural(w.restarts, 'restart'));
   if (load && count(load.oldestAgeNanos) >= 1e9) parts.push(`the oldest has waited ${duration(millis(load.oldestAgeNanos))}`);
