@@ -291,3 +291,16 @@ func TestMetadataStaysOnItsLine(t *testing.T) {
 		t.Errorf("got %s", out.String())
 	}
 }
+
+func TestTextInAnotherCharacterSetIsShownWhole(t *testing.T) {
+	for _, truncated := range []bool{false, true} {
+		var out strings.Builder
+		parts := []*controlv1.MessagePart{{Content: []byte("MSH|^~\rPID|M\xfcller\r")}, {Content: []byte("\x00\xfe")}}
+		if err := printParts(&out, parts, truncated, "elsewhere", ""); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(out.String(), "\nMSH|^~\nPID|M\\xfcller\n") || !strings.Contains(out.String(), "(no text; elsewhere)") {
+			t.Errorf("truncated %t: got %s", truncated, out.String())
+		}
+	}
+}

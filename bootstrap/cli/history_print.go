@@ -129,11 +129,12 @@ func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse, asked stri
 func printContent(w io.Writer, step string, c *historyv1.Content) {
 	for _, part := range c.Parts {
 		which := cmp.Or(c.Status, fmt.Sprintf("part %d of %d", part.Number, c.TotalParts))
+		text := string(part.Content)
 		if part.Truncated {
 			which += ", cut"
+			text = withoutCutCharacter(text)
 		}
-		text := strings.ReplaceAll(strings.ToValidUTF8(string(part.Content), "\uFFFD"), "\r\n", "\n")
-		fmt.Fprintf(w, "\n%s of %s, %s\n%s\n", c.Kind, step, which, visible(strings.TrimRight(text, "\n"), "\n\t"))
+		fmt.Fprintf(w, "\n%s of %s, %s\n%s\n", c.Kind, step, which, visibleLines(text))
 	}
 }
 

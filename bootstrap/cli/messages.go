@@ -7,11 +7,9 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"text/tabwriter"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -90,16 +88,15 @@ func printParts(w io.Writer, parts []*controlv1.MessagePart, truncated bool, noT
 		for _, key := range slices.Sorted(maps.Keys(p.Metadata)) {
 			fmt.Fprintf(w, "  %s = %s\n", key, p.Metadata[key])
 		}
-		content := p.Content
-		if truncated { // perhaps in the middle of a character
-			content = []byte(strings.ToValidUTF8(string(content), ""))
+		content := string(p.Content)
+		if truncated {
+			content = withoutCutCharacter(content)
 		}
-		if !utf8.Valid(content) {
+		if isBinary(content) {
 			fmt.Fprintf(w, "  (no text; %s)\n", noText)
 			continue
 		}
-		lines := strings.TrimRight(strings.ReplaceAll(string(content), "\r\n", "\n"), "\n")
-		if _, err := fmt.Fprintf(w, "%s\n", visible(lines, "\n\t")); err != nil {
+		if _, err := fmt.Fprintf(w, "%s\n", visibleLines(content)); err != nil {
 			return err
 		}
 	}

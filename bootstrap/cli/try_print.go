@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -142,7 +143,7 @@ func (p tryPrinter) parts(parts, before []trial.Part) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(part.Metadata)) {
 			if !reflect.DeepEqual(old.Metadata[name], part.Metadata[name]) && name != ports.MetaMessageID {
-				p.line("@%s = %v", name, part.Metadata[name])
+				p.line("@%s = %s", name, metadataText(part.Metadata[name]))
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(old.Metadata)) {
@@ -159,6 +160,20 @@ func (p tryPrinter) parts(parts, before []trial.Part) {
 			p.content(part.Content)
 		}
 	})
+}
+
+// metadataText returns an object or a list as JSON, and any other value as text.
+func metadataText(value any) string {
+	switch value.(type) {
+	case map[string]any, []any:
+		var text strings.Builder
+		encoder := json.NewEncoder(&text)
+		encoder.SetEscapeHTML(false)
+		if encoder.Encode(value) == nil {
+			return strings.TrimSuffix(text.String(), "\n")
+		}
+	}
+	return fmt.Sprint(value)
 }
 
 func (p tryPrinter) content(text string) {

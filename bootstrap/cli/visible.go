@@ -39,6 +39,29 @@ func visible(text, keep string) string {
 	return out.String()
 }
 
+// visibleLines returns a content for a terminal. Each segment of HL7 gets a line, unless the message has line feeds, which would look the same.
+func visibleLines(content string) string {
+	if strings.HasPrefix(content, "MSH") && !strings.Contains(content, "\n") {
+		content = strings.ReplaceAll(content, "\r", "\n")
+	}
+	return visible(strings.TrimRight(strings.ReplaceAll(content, "\r\n", "\n"), "\n"), "\n\t")
+}
+
+// isBinary reports whether a content is neither UTF-8 nor text in a character set such as ISO 8859-1.
+func isBinary(content string) bool {
+	return !utf8.ValidString(content) && strings.ContainsFunc(content, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
+}
+
+// withoutCutCharacter removes an incomplete UTF-8 sequence from the end of a truncated content.
+func withoutCutCharacter(content string) string {
+	for i := max(0, len(content)-utf8.UTFMax); i < len(content); i++ {
+		if !utf8.FullRuneInString(content[i:]) {
+			return content[:i]
+		}
+	}
+	return content
+}
+
 // The response fields that need other treatment than single-line text.
 var (
 	idFields   = map[protoreflect.Name]bool{"message_id": true, "unfinished": true}

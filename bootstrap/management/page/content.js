@@ -78,7 +78,7 @@ function editorOf(part, i, parts) {
     async save(messageId, revision) {
       const now = edited();
       if (now === saved) return revision;
-      const response = await post('failed/edit', { messageId, part: i, content: encode(now), revision });
+      const response = await post('failed/edit', { messageId, part: i, content: encode(now, part.content), revision });
       saved = now;
       return response.revision;
     },

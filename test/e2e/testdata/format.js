@@ -26,6 +26,25 @@ async function check() {
   for (const other of ['', 'a;b', '{"a":1}\n{"a":2}', '{"a":', '<a><b></a>', '<a>', '<a/>text', '['.repeat(many) + ']'.repeat(many), '<a>'.repeat(many),
     '<!--'.repeat(many), `<${'a'.repeat(many)}`, `<a ${'"'.repeat(many)}`]) expect(formatted(other), null);
 
+  const { decode, encode } = await import('/ui/payload.js');
+  const hl7 = (charset, name) => `MSH|^~\\&${'|'.repeat(16)}${charset}\rPID|${name}\r`;
+  const saved = (charset, before, typed) => {
+    try {
+      return atob(encode(hl7(charset, typed), btoa(hl7(charset, before))));
+    } catch {
+      return null;
+    }
+  };
+  for (const [charset, bytes, text] of [['8859/1', 'M\xfcller', 'Müller'], ['8859/2', '\xa3ukasz', 'Łukasz'], ['8859/15', '\xa4', '€'], ['', '\xc3\xbc', 'ü']]) {
+    expect(decode(btoa(hl7(charset, bytes))), hl7(charset, text));
+    for (const before of ['Doe', bytes]) expect(saved(charset, before, text), hl7(charset, bytes));
+  }
+  expect(saved('8859/1', '\xc3\xbc', 'üä'), hl7('8859/1', '\xc3\xbc\xc3\xa4'));
+  expect(saved('8859/1', '\x80', '€€'), hl7('8859/1', '\x80\x80'));
+  expect(saved('BIG-5', 'Doe', 'Roe'), hl7('BIG-5', 'Roe'));
+  for (const [charset, typed] of [['8859/1', 'Ł'], ['8859/1', '€'], ['BIG-5', '王']]) expect(saved(charset, 'Doe', typed), null);
+  expect(decode(btoa(hl7('', 'M\xfcller'))), null);
+
   const { hasMessages } = await import('/ui/cluster.js');
   for (const workflows of [[], [{}]]) expect(hasMessages({ adapterId: 'a', program: {}, workflows }), workflows.length > 0);
 
