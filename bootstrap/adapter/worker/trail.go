@@ -318,7 +318,7 @@ func (r *trail) outcome(t *task, o flow.Outcome) ports.Outcome {
 		return ports.OutcomeRefused
 	case o.Kind == flow.Done && (r.split || r.fates[flow.PartRepeated] > 0):
 		return ports.OutcomePartial
-	case o.Kind == flow.Done && r.fates[flow.PartProduced] > 0:
+	case o.Kind == flow.Done && r.fates[flow.PartProduced] > 0 && !t.outflow.reach.OnlyRemoved():
 		return ports.OutcomeDelivered
 	case o.Kind == flow.Done:
 		return ports.OutcomeFiltered

@@ -99,7 +99,7 @@ func (r *trail) afterParts(t *task, e *flow.Event) {
 	}
 	var results []ports.PartResult
 	if serve, is := t.request.(flow.Serve); !is {
-		results = p.deliveredParts(e)
+		results = p.deliveredParts(e, t.outflow.reach.OnlyRemoved())
 	} else if e.Result == flow.OK && e.Made.Parts < len(p.given) {
 		results = removedParts(p.given, t.payload.Draft.Names, t.loop.Workflow.Policy.Services[serve.Service].Merges)
 	}
@@ -109,9 +109,13 @@ func (r *trail) afterParts(t *task, e *flow.Event) {
 	r.Describe(ports.Description{Results: results})
 }
 
-// deliveredParts returns a result for each receiver of each part that a producer has delivered.
-func (p *partTrail) deliveredParts(e *flow.Event) (results []ports.PartResult) {
-	answers := p.swapAnswers(nil)
+// deliveredParts returns a result for each receiver of each part that a producer has delivered. areRemoved is set if the producer has
+// accepted the parts without giving any to a receiver.
+func (p *partTrail) deliveredParts(e *flow.Event, areRemoved bool) (results []ports.PartResult) {
+	answers, outcome := p.swapAnswers(nil), ports.OutcomeDelivered
+	if areRemoved {
+		outcome = ports.OutcomeFiltered
+	}
 	some, partly := errors.AsType[*component.PartErrors](e.Err)
 	for i, name := range p.given {
 		if e.Result != flow.OK && (!partly || len(some.Failed) == 0 || some.Failed[i] != nil) {
@@ -121,7 +125,7 @@ func (p *partTrail) deliveredParts(e *flow.Event) (results []ports.PartResult) {
 			answers[name] = []ports.Answer{{Part: name}}
 		}
 		for _, a := range answers[name] {
-			results = append(results, ports.PartResult{Answer: a, Outcome: ports.OutcomeDelivered})
+			results = append(results, ports.PartResult{Answer: a, Outcome: outcome})
 		}
 	}
 	return results
