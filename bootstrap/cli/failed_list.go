@@ -149,7 +149,7 @@ func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
 			}
 			request.OfMaster, request.Page, request.Most = !output.json(), page, limit // scripts ask each node for its own
 			// Scripts, retry and drop need the whole value of a key, because they change what they find.
-			request.Words = !output.json()
+			request.Words, request.WithKeys = !output.json(), !output.json() && !causes
 			printer := printFailed
 			switch {
 			case causes && !output.json():
@@ -180,8 +180,16 @@ func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
 
 func printFailed(w io.Writer, list *controlv1.ListFailedResponse) error {
 	t := table{titles: []string{"MESSAGE", "WORKFLOW", "STATE", "SINCE", "TRIES", "KEPT IN", "FROM", "WHY"}, heads: 1}
+	hasKeys := slices.ContainsFunc(list.Messages, func(m *controlv1.FailedMessage) bool { return len(m.Keys) > 0 })
+	if hasKeys {
+		t.titles = slices.Insert(t.titles, len(t.titles)-1, "KEYS")
+	}
 	for _, m := range list.Messages {
-		t.add(m.MessageId, m.Workflow, failedState(m), since(m.FailedUnixNano), m.Attempts, keptIn(m), filepath.Base(cmp.Or(m.Source, "-")), blocks(m)+short(why(m)))
+		cells := []any{m.MessageId, m.Workflow, failedState(m), since(m.FailedUnixNano), m.Attempts, keptIn(m), filepath.Base(cmp.Or(m.Source, "-"))}
+		if hasKeys {
+			cells = append(cells, cmp.Or(keysText(m.Keys, 3), "-"))
+		}
+		t.add(append(cells, blocks(m)+short(why(m)))...)
 	}
 	var note string
 	switch {
