@@ -23,14 +23,17 @@ type StepID struct{ Workflow, Step string }
 
 // Describe returns the reasons of a verdict as alarms that begin at their Since, by their keys. The verdict comes from Onsets.Date.
 func (adapter *Adapter) Describe(v *health.Verdict) map[string]Alarm {
-	steps := map[string][]health.Step{}
+	steps, diverted := map[string][]health.Step{}, map[string]int64{}
 	for i := range v.Workflows {
-		steps[v.Workflows[i].ID] = v.Workflows[i].Steps
+		steps[v.Workflows[i].ID], diverted[v.Workflows[i].ID] = v.Workflows[i].Steps, int64(v.Workflows[i].Diverted)
 	}
 	alarms := map[string]Alarm{}
 	for _, r := range slices.Backward(v.Reasons) { // of several with one key, the worst remains
 		a := Alarm{Code: r.Code, Workflow: r.Workflow, Step: r.Step, Node: r.Node, Level: r.Level, Count: r.Count, Text: bounded(r.Text), Start: At(r.Since)}
 		a.Channel, a.OfCluster = adapter.Of(r.Workflow, r.Step)
+		if r.Code == health.RecentFailures { // the record keeps the text of the peak, and not that of the last seconds
+			a.Count = diverted[r.Workflow]
+		}
 		if notify.IsSymptom(r) || r.Code == health.FailedMessages {
 			step := failingStep(r, steps[r.Workflow])
 			a.Server, a.Cause = adapter.Servers[StepID{r.Workflow, step.ID}], step.Cause
@@ -65,6 +68,11 @@ func bounded(text string) string {
 
 // update takes over what a current description adds to a record, and reports whether that is worth a write.
 func (a *Alarm) update(current *Alarm) (important bool) {
+	if a.Code == health.FailedMessages && current.Count <= a.Count { // a step that fails now has not failed these messages
+		unexplained := *current
+		unexplained.Cause, unexplained.Server = "", ""
+		current = &unexplained
+	}
 	important = current.Level > a.Level || a.Cause == "" && current.Cause != "" || a.Server == "" && current.Server != ""
 	if current.Level > a.Level || current.Level == a.Level && current.Count >= a.Count {
 		a.Level, a.Count, a.Text, a.Step = current.Level, current.Count, current.Text, current.Step
