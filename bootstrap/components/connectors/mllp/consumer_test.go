@@ -243,6 +243,31 @@ func TestWatch(t *testing.T) {
 	}
 }
 
+func TestAKnownSenderOfUnreadableFramesIsReported(t *testing.T) {
+	t.Parallel()
+	in := newInlet(t, "")
+	from := in.dial()
+	refused := func(frame string, lockouts int) {
+		t.Helper()
+		for range 5 {
+			from.send(frame)
+			in.expect(from, "AE ")
+		}
+		if got := in.problems.Requests().Lockouts(time.Now()); len(got) != lockouts {
+			t.Fatalf("got %+v, want %d", got, lockouts)
+		}
+	}
+	const headless = "PID|1||7||Doe"
+	refused(headless, 0)
+	for id := range 2 {
+		from.send(admission(id, ""))
+		in.settle(id, nil)
+		in.expect(from, fmt.Sprint("AA ", id))
+		refused("PING", 0)
+		refused(headless, 1)
+	}
+}
+
 func TestBadFramesHarmNoOtherConnection(t *testing.T) {
 	t.Parallel()
 	in := newInlet(t, "max-size: 200KiB")

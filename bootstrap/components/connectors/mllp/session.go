@@ -158,6 +158,7 @@ func (s *session) handshake(ctx context.Context) bool {
 	err := secure.HandshakeContext(ctx)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, context.Canceled) { // a load balancer only connects
 		s.server.warn("the TLS handshake of a sender has failed", "from", s.remoteIP, "error", err)
+		s.turnAway("the TLS handshake fails")
 	}
 	return err == nil
 }
@@ -187,6 +188,9 @@ func (s *session) next(ctx context.Context, frames *frame.Reader) bool {
 	case unreadable != nil:
 		s.server.unfinished.release(s.socket)
 		s.server.warn("a frame is refused, because it is no HL7 message", "from", s.remoteIP, "error", unreadable)
+		if len(content) >= shortestMessage {
+			s.turnAway("the frame is no HL7 message")
+		}
 		return s.answer(ack.Unreadable(), ack.Refused, reasonUnreadable)
 	case err != nil:
 		s.server.unfinished.release(s.socket)
@@ -217,6 +221,7 @@ func (s *session) handle(ctx context.Context, header ack.Header, content []byte)
 	for outcome == ack.Repeat && !confirms && wait.Sleep(ctx, offerAgainAfter) {
 		outcome = s.deliver(ctx, header, content)
 	}
+	s.record(outcome)
 	reason := reasonContent
 	if outcome == ack.Repeat {
 		reason = reasonRepeat
