@@ -187,7 +187,19 @@ func (a *Adapter) Traffic() map[string]health.Traffic {
 	last := map[string]health.Traffic{}
 	for _, u := range a.units() {
 		last[u.shown.Load().Config.ID] = health.Traffic{
-			Arrived: u.stats.LastMessage(), Delivered: u.stats.Outflow.LastDelivered(), Undelivered: u.stats.Outflow.LastUndelivered(),
+			Arrived: a.lastArrival(u), Delivered: u.stats.Outflow.LastDelivered(), Undelivered: u.stats.Outflow.LastUndelivered(),
+		}
+	}
+	return last
+}
+
+// lastArrival also counts a file that a workflow with the setting changes has read, because its sender is not silent even if nothing has
+// changed. A list that the consumer has polled shows no sender.
+func (a *Adapter) lastArrival(u *unit) time.Time {
+	last, config := u.stats.LastMessage(), u.shown.Load().Config
+	if r := a.current.Load(); r != nil && r.Lists != nil && config.Consumer.Changes != nil {
+		if list := r.Lists.Of(config.ID).Status().Last; list.Name != "" && list.Began.After(last) {
+			return list.Began
 		}
 	}
 	return last

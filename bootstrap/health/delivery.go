@@ -59,11 +59,15 @@ func (o *Observations) undelivered(t *Total, limits Limits) []Reason {
 	if !d.Last.IsZero() {
 		last = "it delivered the last one on " + d.Last.In(zone).Format(timeLayout)
 	}
+	setting := "its `expect`"
+	if origin := limits.Expect.Origin; origin != "" {
+		setting = "the `expect` of workflow " + origin
+	}
 	return []Reason{{
 		Code: NothingDelivered, Level: Failing, Since: due,
 		Text: "receives messages, but has not delivered one by " + due.In(zone).Format(timeLayout) + "; " + last,
-		Remedy: "`bootstrap watch " + t.ID + "` shows the step at which they end. Compare its filter or its cases with what the sender now sends. " +
-			"If the workflow may filter every message for so long, set `filtered: true` in its `expect`.",
+		Remedy: "`bootstrap watch " + t.ID + "` shows the step at which they end. Compare its filter, its cases or its `message-id` with what the " +
+			"sender now sends. If the workflow may filter every message for so long, set `filtered: true` in " + setting + ".",
 	}}
 }
 

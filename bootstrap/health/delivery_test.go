@@ -20,13 +20,19 @@ func TestNothingDelivered(t *testing.T) {
 		change func(*Observations)
 		want   string
 	}{
-		"everything is filtered":       {func(*Observations) {}, alarm},
-		"nothing was ever delivered":   {func(o *Observations) { record(o, time.Time{}, ago(1)) }, alarm},
-		"a message is in flight":       {func(o *Observations) { orders(o).InFlight = 1 }, alarm},
-		"the deadline has passed":      {func(o *Observations) { expect(o, &Expectation{Deadline: true, From: 11 * 60, Until: 12 * 60}) }, alarm},
-		"the messages have stopped":    {func(o *Observations) { expectHourly(o, ago(61)); record(o, ago(90), ago(61)) }, "silence/orders"},
-		"the receiver is down":         {func(o *Observations) { stalls(orders(o)) }, "stalled/orders"},
-		"the deadline is still ahead":  {func(o *Observations) { expect(o, &Expectation{Deadline: true, From: 10 * 60, Until: 13 * 60}) }, ""},
+		"everything is filtered":         {func(*Observations) {}, alarm},
+		"nothing was ever delivered":     {func(o *Observations) { record(o, time.Time{}, ago(1)) }, alarm},
+		"a message is in flight":         {func(o *Observations) { orders(o).InFlight = 1 }, alarm},
+		"the deadline has passed":        {func(o *Observations) { expect(o, &Expectation{Deadline: true, From: 11 * 60, Until: 12 * 60}) }, alarm},
+		"the messages have stopped":      {func(o *Observations) { expectHourly(o, ago(61)); record(o, ago(90), ago(61)) }, "silence/orders"},
+		"the receiver is down":           {func(o *Observations) { stalls(orders(o)) }, "stalled/orders"},
+		"the deadline is still ahead":    {func(o *Observations) { expect(o, &Expectation{Deadline: true, From: 10 * 60, Until: 13 * 60}) }, ""},
+		"an earlier workflow expects it": {func(o *Observations) { expect(o, &Expectation{Every: time.Hour, Origin: "accept"}) }, alarm},
+		"that workflow is silent": {func(o *Observations) {
+			expectHourly(o, ago(61))
+			record(o, ago(90), ago(61))
+			expect(o, &Expectation{Every: time.Hour, Origin: "accept"})
+		}, ""},
 		"some messages pass":           {func(o *Observations) { record(o, ago(59), ago(1)) }, ""},
 		"one has just been delivered":  {func(o *Observations) { orders(o).LastDelivery = noon }, ""},
 		"filtering is expected":        {func(o *Observations) { expect(o, &Expectation{Every: time.Hour, Filtered: true}) }, ""},

@@ -22,6 +22,9 @@ type Expectation struct {
 	Zone *time.Location
 	// Filtered is set if a message meets the expectation by its arrival. Otherwise one must also be delivered.
 	Filtered bool
+	// Origin is empty for a workflow's own expectation. Otherwise it is the workflow that expects the messages, and passes them to this one
+	// through queues. Silence is reported only there.
+	Origin string
 }
 
 // TimeOfDay is a reading of the wall clock, in minutes after 00:00. As the end of a window, 0 is the midnight that ends the day.

@@ -24,8 +24,9 @@ type Request struct {
 	// Address is a digest of the peer's address, and Sender one of the client's address and program. Query also covers the method and the
 	// beginning of the path. A failed connection has only an Address.
 	Address, Sender, Query uint32
-	// Anonymous is set for a query that needs no credentials. Scanners send those too, so it makes only its Query known.
-	Anonymous bool
+	// IsQuery is set for a request that only reads. Anonymous is set for one that also needs no credentials. Scanners send those too, so it
+	// makes only its Query known.
+	IsQuery, Anonymous bool
 }
 
 // streak is the requests of one sender that have been refused since its last accepted one. One with a Count of 0 has ended at Last, and is
@@ -75,6 +76,7 @@ const workflowScope = "workflow "
 
 func (r Request) atWorkflow() identity { return identity{workflowScope + r.Workflow, r.Sender} }
 func (r Request) atPort() identity     { return identity{"senders of " + r.Port, r.Sender} }
+func (r Request) asReader() identity   { return identity{"readers of " + r.Port, r.Sender} }
 func (r Request) asQuery() identity    { return identity{"queries of " + r.Port, r.Query} }
 func (r Request) asAddress() identity  { return identity{"addresses of " + r.Port, r.Address} }
 
@@ -103,6 +105,8 @@ func (q *Requests) Accept(r Request, now time.Time) {
 	known := []identity{r.atWorkflow(), r.atPort(), r.asAddress()}
 	if r.Anonymous {
 		known = []identity{r.asQuery()}
+	} else if r.IsQuery {
+		known = append(known, r.asReader())
 	}
 	for _, id := range known {
 		q.records.Known.add(id.scope, id.sender, dayOf(now))
@@ -121,7 +125,7 @@ func (q *Requests) endStreaksLocked(r Request, now time.Time) {
 	if len(q.records.Streaks) == 0 {
 		return
 	}
-	for _, id := range []identity{r.atWorkflow(), r.atPort(), r.asQuery(), r.asAddress()} {
+	for _, id := range []identity{r.atWorkflow(), r.atPort(), r.asReader(), r.asQuery(), r.asAddress()} {
 		if s := q.records.Streaks[id.scope][id.sender]; s.Count > 0 {
 			q.setLocked(id, streak{Last: s.next(now)})
 		}
@@ -141,7 +145,11 @@ func (q *Requests) Count(r Request) {
 // TurnAway counts a request that is turned away, and extends the streak of its sender. cause must not quote the request.
 func (q *Requests) TurnAway(r Request, cause string, now time.Time) Refusal {
 	q.Count(r)
-	return q.extend(streak{Port: r.Port, Workflow: r.Workflow, Cause: cause}, now, r.atWorkflow(), r.atPort(), r.asQuery())
+	s := streak{Port: r.Port, Workflow: r.Workflow, Cause: cause}
+	if r.IsQuery && r.Workflow == "" { // a sender of messages may also ask for a page such as /health
+		return q.extend(s, now, r.asReader(), r.asQuery())
+	}
+	return q.extend(s, now, r.atWorkflow(), r.atPort(), r.asQuery())
 }
 
 // TurnAwayConnection is TurnAway for a connection that has failed before its sender could be identified.

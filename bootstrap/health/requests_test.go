@@ -14,7 +14,7 @@ func playRequests(t *testing.T, script string) string {
 	at := func(workflow string) Request {
 		return Request{Port: "port 80", Workflow: workflow, Address: 1, Sender: 2, Query: 3}
 	}
-	query := Request{Port: "port 80", Workflow: "orders", Address: 1, Sender: 2, Query: 4, Anonymous: true}
+	query := Request{Port: "port 80", Workflow: "orders", Address: 1, Sender: 2, Query: 4, IsQuery: true, Anonymous: true}
 	for word := range strings.FieldsSeq(script) {
 		word, times, _ := strings.Cut(word, "*")
 		for range max(1, len(times)) {
@@ -27,6 +27,8 @@ func playRequests(t *testing.T, script string) string {
 				q.Accept(at("removed"), now)
 			case "ok-query":
 				q.Accept(query, now)
+			case "ok-login-query":
+				q.Accept(Request{Port: "port 80", Workflow: "orders", Address: 1, Sender: 2, Query: 5, IsQuery: true}, now)
 			case "own-404":
 				q.Answer(at("orders"), now)
 			case "405":
@@ -36,7 +38,7 @@ func playRequests(t *testing.T, script string) string {
 			case "404":
 				q.TurnAway(at(""), word, now)
 			case "404-query":
-				q.TurnAway(Request{Port: "port 80", Address: 1, Sender: 2, Query: 4}, word, now)
+				q.TurnAway(Request{Port: "port 80", Address: 1, Sender: 2, Query: 4, IsQuery: true}, word, now)
 			case "404-elsewhere":
 				q.TurnAway(Request{Port: "port 81", Address: 1, Sender: 2}, word, now)
 			case "stranger":
@@ -99,11 +101,13 @@ func TestLockouts(t *testing.T) {
 		"a daily sender, with a takeover each day":  {"ok 24h takeover 405 24h takeover 405", ofOrders},
 		"a takeover during the lockout":             {"ok 405*xxxxx takeover", ofOrders},
 		"the path of an anonymous query is renamed": {"ok-query 404-query*xxxxx", ofPort},
+		"a reader with a login changes its path":    {"ok-login-query 404-query*xxxxx", ofOrders},
 		"every order has been invalid for long":     {"ok invalid*xxxx 10m invalid", "requests-invalid/orders"},
 
 		"a single bad request":                     {"ok 405 30m", ""},
 		"bad requests among good ones":             {"ok 405*xxxx ok 405*xxxx 20m ok 405", ""},
 		"wrong paths among good requests":          {"ok 404*xxxx ok-invoices 404*xxxx", ""},
+		"a partner also asks for /health":          {"ok 404-query*xxxxx 20m 404-query", ""},
 		"a stranger":                               {"ok stranger*xxxxxxxx 1h stranger", ""},
 		"a sender that was never accepted":         {"405*xxxxx tls*xxxxx invalid*xxxxx 1h invalid", ""},
 		"a scanner that has read the public page":  {"ok-query 404*xxxxx 405*xxxxx tls*xxxxx", ""},

@@ -181,7 +181,7 @@ func pollLimit(t *Total) []Reason {
 
 func (o *Observations) silence(t *Total, expect *Expectation) []Reason {
 	arrival, watched := o.Arrivals[t.ID]
-	if expect == nil || !watched {
+	if expect == nil || expect.Origin != "" || !watched {
 		return nil
 	}
 	arrival = arrival.Merge(Arrival{Since: arrival.Since, Last: t.LastMessage})

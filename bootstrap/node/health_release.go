@@ -39,6 +39,7 @@ func (m *monitored) release() *releaseHealth {
 		for i := range channel.Workflows {
 			found.limits[channel.Workflows[i].ID] = channel.Workflows[i].Health
 		}
+		expectBehindQueues(channel.Workflows, found.limits)
 	}
 	found.certificates = slices.Concat(certificatesIn(cfg.HTTP), certificatesIn(cfg.Resources))
 	for step := range m.runner.setup.ownPart(cfg).Specs {

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -21,6 +23,7 @@ const changesAdapter = `adapter:
         - id: %s
           changes: {key: this.sku, max-removed: 1}
           track: {sku: "@change_key"}
+          health: {expect: {every: 1h}}
           consumer: {fs: {directory: %q, poll: 20ms, quiet: 0s, order: time, records: csv}}
           services: [{mapping: 'root = @change + ":" + @change_key + if @change == "removed" { "" } else { this.price }'}]
           producer: {http: {url: %q}}
@@ -79,7 +82,15 @@ func TestChangesOfAList(t *testing.T) {
 	}
 	supply("a,1 b,1 c,1 ", "3 keys, 0 pending", "added:a1 added:b1 added:c1")
 	supply("a,0 b,2 ", "2 keys, 1 pending", "changed:b2 removed:c")
+	beforeUnchanged := time.Now().UnixNano()
 	supply("a,0 b,2 b,2 ", "0 added, 0 changed, 0 removed", "")
+	eventually(t, "a list without changes counts as an arrival", func() error {
+		workflows := askJSON(t, master, &controlv1.StatusResponse{}, "status").GetHealth().GetWorkflows()
+		if len(workflows) != 1 || workflows[0].LastMessageUnixNano < beforeUnchanged {
+			return fmt.Errorf("health has %v", workflows)
+		}
+		return nil
+	})
 	supply("", "refused", "")
 
 	master.Kill()

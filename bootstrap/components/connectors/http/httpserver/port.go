@@ -86,7 +86,7 @@ func isProbe(request *http.Request) bool {
 }
 
 func (p *port) describe(v *visit) health.Request {
-	r := health.Request{Port: p.name, Address: addressDigest(v.request.RemoteAddr), Sender: senderOf(v.request)}
+	r := health.Request{Port: p.name, Address: addressDigest(v.request.RemoteAddr), Sender: senderOf(v.request), IsQuery: isQuery(v.request)}
 	r.Query = crc32.Update(r.Sender, crc32.IEEETable, []byte(v.request.Method+" "+firstSegment(v.request)))
 	if e := v.endpoint; e != nil {
 		hasCertificate := v.request.TLS != nil && len(v.request.TLS.VerifiedChains) > 0
