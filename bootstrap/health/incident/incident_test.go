@@ -194,6 +194,49 @@ func TestAnAlarmThatNobodyWatchedEndsWhenItWasLastSeen(t *testing.T) {
 	n.has(t, Query{}, "0s-10m0s failing stalled x1 [a0]")
 }
 
+func TestARestartedNodeDoesNotMoveAnEnd(t *testing.T) {
+	crashed := newNode("n1", midnight, Snapshot{})
+	crashed.judge(time.Minute, stalled("a0"))
+	next := newNode("n2", crashed.now, crashed.log.Snapshot())
+	next.judge(time.Minute, stalled("a0"))
+	next.judge(7 * time.Minute)
+	restarted := newNode("n1", next.now, crashed.log.Snapshot())
+	restarted.judge(time.Minute)
+	restarted.log.Merge(next.log.Snapshot())
+	restarted.has(t, Query{}, "0s-2m0s failing stalled x1 [a0]")
+}
+
+func TestARestartedNodeDoesNotStretchAnAlarmOverItsDowntime(t *testing.T) {
+	vacancy := health.Reason{Code: health.NoMaster, Level: health.Failing}
+	cutOff := newNode("n1", midnight, Snapshot{})
+	cutOff.scope = OwnNode
+	cutOff.judge(time.Minute+tick, vacancy)
+	cutOff.recorder.Stop()
+	restart := func(downtime, vacant time.Duration) *node {
+		n := newNode("n1", midnight.Add(downtime), cutOff.log.Snapshot())
+		n.scope = OwnNode
+		n.judge(vacant, vacancy)
+		n.scope = Vacancies
+		n.judge(time.Minute)
+		return n
+	}
+	first := "0s-1m0s failing no-master x1 []"
+	restart(8*time.Minute, 2*tick).has(t, Query{}, first)
+	restart(8*time.Hour, 2*tick).has(t, Query{}, first)
+	restart(8*time.Hour, time.Minute).has(t, Query{}, "8h0m0s-8h1m0s failing no-master x1 []", first)
+}
+
+func TestANewStandbyEndsWhatItHasWitnessedAtTheTakeover(t *testing.T) {
+	master := newNode("n1", midnight, Snapshot{})
+	master.judge(3*time.Minute, stalled("a0"))
+	n := newNode("n2", master.now, master.log.Snapshot())
+	n.scope = Vacancies
+	n.judge(time.Minute, stalled("a0"))
+	n.scope = Cluster
+	n.judge(time.Minute)
+	n.has(t, Query{}, "0s-4m0s failing stalled x1 [a0]")
+}
+
 func TestAStandbyRecordsOnlyWhatItCanJudge(t *testing.T) {
 	master := newNode("n1", midnight, Snapshot{})
 	master.judge(time.Minute, stalled("a0"), health.Reason{Code: health.SettingsDiffer, Level: health.Degraded, Node: "n2"})

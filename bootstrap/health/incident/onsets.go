@@ -26,8 +26,9 @@ func (o *Onsets) Date(v health.Verdict, log *Log, now time.Time) health.Verdict 
 			if !known {
 				start = At(now).Time()
 			}
-			for _, a := range open[key] {
-				if raised := a.Raised.Time(); len(open[key]) == 1 || raised.Before(start) {
+			watched := slices.DeleteFunc(slices.Clone(open[key]), func(a Alarm) bool { return At(now).Sub(a.Seen) > longestUnseen })
+			for _, a := range watched {
+				if raised := a.Raised.Time(); len(watched) == 1 || raised.Before(start) {
 					start = raised
 				}
 			}

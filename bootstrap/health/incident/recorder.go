@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -15,6 +16,8 @@ const (
 	graceMemory = time.Minute
 	// confirmEvery is how often the Seen of open alarms is renewed. All are renewed together, so that they cost one write.
 	confirmEvery = 5 * time.Minute
+	// longestUnseen is the time after its Seen from which no node can have been watching an open alarm.
+	longestUnseen = 2 * confirmEvery
 	// longestDoubt is how long an alarm that another node has opened stays open without evidence for or against it.
 	longestDoubt = 2 * time.Minute
 )
@@ -72,6 +75,9 @@ type Recorder struct {
 	sightings map[string]*sighting
 	// absent has, for each open alarm that this node has not had in a verdict, since when it has looked for it.
 	absent map[id]Instant
+	// began is the time of the first verdict. witnessed has the open alarms whose reason a verdict has had since then, in any scope.
+	began     Instant
+	witnessed map[id]bool
 }
 
 // sighting is a reason in the verdicts of this node.
@@ -88,23 +94,29 @@ type sighting struct {
 
 // NewRecorder returns the recorder of a node.
 func NewRecorder(node string, log *Log) *Recorder {
-	return &Recorder{node: node, log: log, sightings: map[string]*sighting{}}
+	return &Recorder{node: node, log: log, sightings: map[string]*sighting{}, witnessed: map[id]bool{}}
 }
 
 // Step opens, confirms and ends alarms.
 func (r *Recorder) Step(in Input) {
 	now, open := At(in.Now), r.log.openByKey()
 	lastEnded := sync.OnceValue(r.log.lastEndedByKey)
+	r.began = cmp.Or(r.began, now)
 	for key, current := range in.Current {
+		isPassing := slices.Contains(passing, current.Code) || in.Starting && current.Workflow == ""
 		if !r.covers(in.Scope, &current) {
+			if !isPassing {
+				r.witness(open[key], &current)
+			}
 			continue
 		}
 		s := r.sight(key, &current, now)
-		isPassing := slices.Contains(passing, current.Code) || in.Starting && current.Workflow == ""
-		switch {
-		case len(open[key]) > 0:
-			r.confirm(open[key], s, now)
-		case s.recorded, !isPassing, s.earlier+now.Sub(s.since) >= Grace:
+		counts := s.recorded || !isPassing || s.earlier+now.Sub(s.since) >= Grace
+		switch continued := r.endOutdated(open[key], &s.alarm); {
+		case len(continued) > 0 && (counts || slices.ContainsFunc(continued, r.hasWatched)):
+			r.witness(continued, &s.alarm)
+			r.confirm(continued, s, now)
+		case counts:
 			r.raise(lastEnded()[key], s, now)
 		}
 		delete(open, key)
@@ -115,7 +127,47 @@ func (r *Recorder) Step(in Input) {
 		s.present = isCurrent
 		return !r.covers(in.Scope, &s.alarm) || !isCurrent && (s.recorded || now.Sub(s.last) > graceMemory)
 	})
+	maps.DeleteFunc(r.witnessed, func(i id, _ bool) bool { return !r.log.open[i] })
 	r.log.Trim(MaxEnded)
+}
+
+// Stop confirms the alarms of the last verdict, so that one which is over after a restart ends when the node stopped.
+func (r *Recorder) Stop() {
+	for key, alarms := range r.log.openByKey() {
+		for _, a := range alarms {
+			if s := r.sightings[key]; s != nil && s.recorded {
+				a.update(&s.alarm)
+				r.write(a, s.last)
+			}
+		}
+	}
+}
+
+// continues reports whether a current reason can be that of an open alarm, and is not a later occurrence.
+func continues(open, current *Alarm) bool { return current.Start.Sub(open.Seen) <= longestUnseen }
+
+func (r *Recorder) witness(open []Alarm, current *Alarm) {
+	for _, a := range open {
+		if continues(&a, current) {
+			r.witnessed[a.id()] = true
+		}
+	}
+}
+
+// hasWatched reports whether an open alarm is known to have lasted while this node ran. Otherwise it may have ended before the start of
+// the node, and another copy may have that end.
+func (r *Recorder) hasWatched(a Alarm) bool { return a.Seen >= r.began || r.witnessed[a.id()] }
+
+// endOutdated ends the open alarms that a current reason does not continue, and returns the others.
+func (r *Recorder) endOutdated(open []Alarm, current *Alarm) (continued []Alarm) {
+	for _, a := range open {
+		if continues(&a, current) {
+			continued = append(continued, a)
+		} else {
+			r.end(a, a.Seen)
+		}
+	}
+	return continued
 }
 
 func (r *Recorder) covers(scope Scope, a *Alarm) bool {
@@ -199,9 +251,10 @@ func (r *Recorder) endAbsent(open map[string][]Alarm, in Input) {
 	}
 }
 
-// end ends an alarm that was found to be absent at some time. If no node has watched it before that, it ends when it was last seen.
+// end ends an alarm that was found to be absent at some time. If this node has not watched it before that, it ends when it was last seen,
+// so that the version of a node that has watched it prevails.
 func (r *Recorder) end(a Alarm, absent Instant) {
-	if absent.Sub(a.Seen) > 2*confirmEvery {
+	if absent.Sub(a.Seen) > longestUnseen || !r.hasWatched(a) {
 		absent = a.Seen
 	}
 	a.Ended = true

@@ -33,8 +33,6 @@ type night struct {
 
 const (
 	nightLength = 2 * time.Hour
-	// longestDelay is that of a copy between two running nodes.
-	longestDelay = 4 * tick
 	// warmUp is how long a new master takes to measure a stall.
 	warmUp = 30 * time.Second
 )
@@ -95,9 +93,8 @@ func (n *night) step(now time.Time, mayCrash bool) {
 			each.scope = Cluster
 		}
 		each.judge(tick, reasons...)
-		isOverdue := now.Sub(midnight)%longestDelay == 0
 		for k, other := range n.nodes {
-			arrives, link := isOverdue || n.random.IntN(8) == 0, [2]*node{other, each}
+			arrives, link := n.random.IntN(8) == 0, [2]*node{other, each}
 			if k != i && k != n.down && arrives && n.sent[link] != other.log.Revision() {
 				each.log.Merge(other.log.Snapshot())
 				n.sent[link] = other.log.Revision()

@@ -72,6 +72,14 @@ func (k *incidents) keep(ctx context.Context) {
 // saveFile leaves the report of a failure to Follow.
 func (k *incidents) saveFile() { _ = k.stored.SaveFile() }
 
+// stop files the log for the last time.
+func (k *incidents) stop() {
+	k.mu.Lock()
+	k.recorder.Stop()
+	k.mu.Unlock()
+	k.saveFile()
+}
+
 // date is incident.Onsets.Date.
 func (k *incidents) date(v health.Verdict, now time.Time) health.Verdict {
 	k.mu.Lock()

@@ -163,7 +163,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.mu.Lock()
 	m.recordArrivalsLocked(time.Now())
 	m.mu.Unlock()
-	m.incidents.saveFile()
+	m.incidents.stop()
 	if m.store(); m.encodedState() != "" {
 		replicated.Each(m.peers(ctx), func(node string) error { return m.exchange(context.WithoutCancel(ctx), node) })
 	}
