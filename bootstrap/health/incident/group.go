@@ -106,7 +106,7 @@ func Group(alarms []Alarm, now time.Time) []Incident {
 			part.End = max(a.Seen, At(now))
 		}
 		for _, i := range slices.Backward(bySubject[under]) {
-			if i.coincides(&part) {
+			if i.overlaps(&part) && !i.surrounds(&part) && !part.surrounds(i) {
 				i.Start, i.End, i.Open, i.Level = min(i.Start, part.Start), max(i.End, part.End), i.Open || part.Open, max(i.Level, part.Level)
 				i.Alarms = append(i.Alarms, *a)
 				return i
@@ -150,9 +150,9 @@ func (i *Incident) sortAlarms() {
 	i.Alarms = slices.Concat(best, others)
 }
 
-func (i *Incident) coincides(other *Incident) bool {
-	overlaps := i.Start.Sub(other.End) <= longestGap && other.Start.Sub(i.End) <= longestGap
-	return overlaps && !i.surrounds(other) && !other.surrounds(i)
+// overlaps must be cheap: Group calls it for every pair of incidents with one subject.
+func (i *Incident) overlaps(other *Incident) bool {
+	return other.Start.Sub(i.End) <= longestGap && i.Start.Sub(other.End) <= longestGap
 }
 
 func (i *Incident) surrounds(other *Incident) bool {

@@ -206,6 +206,15 @@ func TestARestartedNodeDoesNotMoveAnEnd(t *testing.T) {
 	restarted.has(t, Query{}, "0s-2m0s failing stalled x1 [a0]")
 }
 
+func TestAnAlarmThatArrivesLateDoesNotEndAtItsArrival(t *testing.T) {
+	crashed, next := newNode("n1", midnight, Snapshot{}), newNode("n2", midnight, Snapshot{})
+	crashed.judge(tick, stalled("a0"))
+	next.judge(6 * time.Minute)
+	next.log.Merge(crashed.log.Snapshot())
+	next.judge(time.Minute)
+	next.has(t, Query{}, "0s-0s failing stalled x1 [a0]")
+}
+
 func TestARestartedNodeDoesNotStretchAnAlarmOverItsDowntime(t *testing.T) {
 	vacancy := health.Reason{Code: health.NoMaster, Level: health.Failing}
 	cutOff := newNode("n1", midnight, Snapshot{})

@@ -36,7 +36,9 @@ func At(t time.Time) Instant { return Instant(t.UnixMilli()) }
 func (i Instant) Time() time.Time { return time.UnixMilli(int64(i)) }
 
 // Sub returns the time from an earlier instant to i.
-func (i Instant) Sub(earlier Instant) time.Duration { return i.Time().Sub(earlier.Time()) }
+func (i Instant) Sub(earlier Instant) time.Duration {
+	return time.Duration(i-earlier) * time.Millisecond
+}
 
 // Alarm is the record of a reason. It is stored as JSON, so a field may be added, but not renamed. Its texts are those of the verdict, and
 // so contain neither secrets nor the content of a message.

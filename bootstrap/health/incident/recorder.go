@@ -18,6 +18,8 @@ const (
 	confirmEvery = 5 * time.Minute
 	// longestUnseen is the time after its Seen from which no node can have been watching an open alarm.
 	longestUnseen = 2 * confirmEvery
+	// longestDelay is the age up to which a confirmation that arrives from another node describes the present.
+	longestDelay = 20 * time.Second
 	// longestDoubt is how long an alarm that another node has opened stays open without evidence for or against it.
 	longestDoubt = 2 * time.Minute
 )
@@ -75,7 +77,8 @@ type Recorder struct {
 	sightings map[string]*sighting
 	// absent has, for each open alarm that this node has not had in a verdict, since when it has looked for it.
 	absent map[id]Instant
-	// began is the time of the first verdict. witnessed has the open alarms whose reason a verdict has had since then, in any scope.
+	// began is the time of the first verdict. witnessed has the open alarms that are known to have lasted since then: a verdict has had
+	// their reason, in any scope, or a confirmation has arrived in time. Any other may have ended long ago, and another copy may have that end.
 	began     Instant
 	witnessed map[id]bool
 }
@@ -102,6 +105,11 @@ func (r *Recorder) Step(in Input) {
 	now, open := At(in.Now), r.log.openByKey()
 	lastEnded := sync.OnceValue(r.log.lastEndedByKey)
 	r.began = cmp.Or(r.began, now)
+	for i := range r.log.open {
+		if seen := r.log.alarms[i].Seen; seen >= r.began && now.Sub(seen) <= longestDelay {
+			r.witnessed[i] = true
+		}
+	}
 	for key, current := range in.Current {
 		isPassing := slices.Contains(passing, current.Code) || in.Starting && current.Workflow == ""
 		if !r.covers(in.Scope, &current) {
@@ -113,7 +121,7 @@ func (r *Recorder) Step(in Input) {
 		s := r.sight(key, &current, now)
 		counts := s.recorded || !isPassing || s.earlier+now.Sub(s.since) >= Grace
 		switch continued := r.endOutdated(open[key], &s.alarm); {
-		case len(continued) > 0 && (counts || slices.ContainsFunc(continued, r.hasWatched)):
+		case len(continued) > 0 && (counts || slices.ContainsFunc(continued, r.hasWitnessed)):
 			r.witness(continued, &s.alarm)
 			r.confirm(continued, s, now)
 		case counts:
@@ -154,9 +162,7 @@ func (r *Recorder) witness(open []Alarm, current *Alarm) {
 	}
 }
 
-// hasWatched reports whether an open alarm is known to have lasted while this node ran. Otherwise it may have ended before the start of
-// the node, and another copy may have that end.
-func (r *Recorder) hasWatched(a Alarm) bool { return a.Seen >= r.began || r.witnessed[a.id()] }
+func (r *Recorder) hasWitnessed(a Alarm) bool { return r.witnessed[a.id()] }
 
 // endOutdated ends the open alarms that a current reason does not continue, and returns the others.
 func (r *Recorder) endOutdated(open []Alarm, current *Alarm) (continued []Alarm) {
@@ -254,7 +260,7 @@ func (r *Recorder) endAbsent(open map[string][]Alarm, in Input) {
 // end ends an alarm that was found to be absent at some time. If this node has not watched it before that, it ends when it was last seen,
 // so that the version of a node that has watched it prevails.
 func (r *Recorder) end(a Alarm, absent Instant) {
-	if absent.Sub(a.Seen) > longestUnseen || !r.hasWatched(a) {
+	if absent.Sub(a.Seen) > longestUnseen || !r.hasWitnessed(a) {
 		absent = a.Seen
 	}
 	a.Ended = true
