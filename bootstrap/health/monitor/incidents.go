@@ -18,6 +18,8 @@ import (
 
 const (
 	incidentsFileName = "incidents"
+	// markAfter is how long a new master leaves the mirror to the messages that it takes over.
+	markAfter = 2 * interval
 	// mostListedAlarms is the limit of controlv1.Incident.Alarms, and mostLoggedNames that of a list in a line of the log.
 	mostListedAlarms, mostLoggedNames = 20, 10
 )
@@ -36,6 +38,8 @@ type incidents struct {
 	// current has the reasons of the last periodic verdict, and partial is set if that node could not query the master.
 	current map[string]incident.Alarm
 	partial bool
+	// leadsSince is the time of the first verdict of this node as master, or zero if the last one had another master.
+	leadsSince time.Time
 	// encoded is the log at encodedRevision, and merged the last text that was merged.
 	encoded         incidentCopy
 	encodedRevision uint64
@@ -48,16 +52,35 @@ func newIncidents(options *Options) *incidents {
 	k.recorder, k.announcer = incident.NewRecorder(options.NodeID, &k.log), incident.NewAnnouncer(&k.log, time.Now())
 	k.log.Expire(retention.Cutoff(incident.Retention))
 	k.stored = replicated.Value{
-		File: filepath.Join(options.DataDir, incidentsFileName), Mark: options.IncidentMark, Set: options.Values, Encode: k.encode,
+		File: filepath.Join(options.DataDir, incidentsFileName), Set: options.Values, Encode: k.encode,
 		Merge: func(text string, _ replicated.Source) error { return k.merge(text) },
 		Report: func(err error) {
 			options.Log.Warn("the past incidents cannot be stored; a restart of all nodes would lose the latest", "error", err)
 		},
 	}
+	if options.IncidentMark != nil {
+		k.stored.Mark = settledMark{options.IncidentMark, k}
+	}
 	if err := k.stored.LoadFile(); err != nil {
 		options.Log.Warn("the past incidents cannot be read; this node continues with those of the other nodes", "error", err)
 	}
 	return k
+}
+
+// settledMark skips the writes of the first markAfter of a term. A takeover causes an alarm, whose write would delay the first message.
+type settledMark struct {
+	replicated.Mark
+	incidents *incidents
+}
+
+func (m settledMark) SaveState(ctx context.Context, text string) error {
+	m.incidents.mu.Lock()
+	since := m.incidents.leadsSince
+	m.incidents.mu.Unlock()
+	if since.IsZero() || time.Since(since) < markAfter {
+		return nil
+	}
+	return m.Mark.SaveState(ctx, text)
 }
 
 // keep stores the log and merges the copy in the mirror, until ctx ends. The file has a second writer, because a write of the mirror
@@ -98,6 +121,11 @@ func (k *incidents) record(o *health.Observations, v health.Verdict) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.current, k.partial = adapter.Describe(&dated), v.Partial
+	if o.Own.View.Master != o.Own.Node {
+		k.leadsSince = time.Time{}
+	} else if k.leadsSince.IsZero() {
+		k.leadsSince = now
+	}
 	k.log.Expire(retention.Cutoff(incident.Retention))
 	k.recorder.Step(incident.Input{
 		Now: now, Scope: incident.ScopeOf(&o.Own, &v, !k.peers[o.Own.View.Master].older), Starting: o.Own.Uptime < incident.Grace, Current: k.current,

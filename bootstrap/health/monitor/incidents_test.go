@@ -60,6 +60,23 @@ func TestIncidentsOutliveTheirMaster(t *testing.T) {
 	}
 }
 
+func TestIncidentsDoNotDelayATakeover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, false, true)
+		p.locked(func() { p.waiting = 3 })
+		time.Sleep(5*time.Minute + time.Second)
+		p.locked(func() { p.master, p.incidentMirror = "b", "" })
+		for _, want := range []bool{false, true} {
+			time.Sleep(markAfter)
+			p.locked(func() {
+				if written := p.incidentMirror != ""; written != want {
+					t.Errorf("the mark is written: %v, want %v", written, want)
+				}
+			})
+		}
+	})
+}
+
 // blockedMark is the mirror of a master that waits for standbys.
 type blockedMark struct{}
 
