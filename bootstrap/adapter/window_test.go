@@ -318,6 +318,33 @@ func TestStopWithReplaysInAWindow(t *testing.T) {
 	}
 }
 
+func TestHealthCountsARedeliveredMessageOnce(t *testing.T) {
+	for _, ids := range [][]string{{"a"}, {"a", "b"}} { // the last redelivery is of a message that a worker has, or that waits for it
+		scenario(t, func(t *testing.T, w *world) {
+			w.factory.services = map[string]serviceFunc{"s": func(ctx context.Context, _ *batch) ([]ports.Batch, error) {
+				select {
+				case <-time.After(2 * time.Minute):
+				case <-ctx.Done():
+				}
+				return nil, ctx.Err()
+			}}
+			w.source().redelivers = true
+			w.source().put(ids...)
+			var left []ports.Entry
+			for _, id := range ids {
+				left = append(left, taken(1, id, cluster.EntryReceived, ""))
+			}
+			a := w.start(t, workflowText("services: [{id: s, do: x}]"), left...)
+			time.Sleep(time.Minute)
+			if got := adapter.Measure(a, nil)[0].InFlight; got != int64(len(ids)) {
+				t.Errorf("%d messages in flight, want %q: %q", got, ids, w.calls())
+			}
+			time.Sleep(time.Hour)
+			stop(t, a)
+		})
+	}
+}
+
 func TestHealthCountsMessagesThatWaitForAWorker(t *testing.T) {
 	for _, replayed := range []bool{false, true} {
 		scenario(t, func(t *testing.T, w *world) {
