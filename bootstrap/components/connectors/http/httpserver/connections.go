@@ -58,7 +58,7 @@ func (c *connections) note(conn net.Conn, change http.ConnState) {
 	case http.StateHijacked:
 		c.open.Delete(conn)
 	case http.StateClosed:
-		c.open.Delete(conn)
+		defer c.open.Delete(conn)
 		if cause := state.failure(conn); cause != "" && !c.ended.Load() {
 			c.port.recordConnection(conn.RemoteAddr().String(), cause)
 		}

@@ -28,6 +28,9 @@ type port struct {
 func (p *port) watch(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		markHandled(request)
+		if request.Method == http.MethodOptions && request.RequestURI == "*" {
+			return // with 200, as net/http would; but then the probe of a load balancer would look like a request that reached no handler
+		}
 		v := &visit{ResponseWriter: w, port: p, request: request}
 		next.ServeHTTP(v, request)
 		v.end()

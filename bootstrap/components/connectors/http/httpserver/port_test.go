@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -96,6 +98,34 @@ func TestWhatAPortTurnsAway(t *testing.T) {
 				t.Errorf("%d turned away, lockouts %v", count, lockouts)
 			}
 		})
+	}
+}
+
+func TestAProbeOfTheWholeServerIsNotTurnedAway(t *testing.T) {
+	requests := &health.Requests{}
+	server := New(Config{Address: "127.0.0.1:0", Requests: requests, Logger: slog.New(slog.DiscardHandler)}, &Mux{})
+	if err := server.Acquire(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = server.Release(t.Context()) }()
+	conn, err := net.Dial("tcp", server.addr.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, _ = conn.Write([]byte("OPTIONS * HTTP/1.0\r\n\r\n"))
+	response, err := io.ReadAll(conn)
+	if err != nil || !strings.HasPrefix(string(response), "HTTP/1.0 200") {
+		t.Fatalf("got %q, %v", response, err)
+	}
+	for isOpen := true; isOpen; runtime.Gosched() {
+		isOpen = false
+		for range server.open.open.Range {
+			isOpen = true
+		}
+	}
+	if got := requests.TurnedAway(""); got != 0 {
+		t.Errorf("%d turned away", got)
 	}
 }
 

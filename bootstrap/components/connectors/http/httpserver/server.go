@@ -128,6 +128,7 @@ func (s *Server) Acquire(ctx context.Context) error {
 	quiet, open := &silent{connections: map[net.Conn]bool{}}, &connections{port: s.port}
 	server := &http.Server{
 		Handler: s.handler, ReadHeaderTimeout: s.config.ReadHeaderTimeout, IdleTimeout: s.config.IdleTimeout, ConnContext: open.begin,
+		DisableGeneralOptionsHandler: true, // see port.watch
 		ConnState: func(connection net.Conn, state http.ConnState) {
 			quiet.note(connection, state)
 			open.note(connection, state)
