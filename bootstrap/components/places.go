@@ -46,7 +46,7 @@ func (f *Factory) Places(spec ports.Spec) (places []Place) {
 		} else if native, is := f.analyzer.types.nativeType(leaf.Spec); is {
 			options.declared = native.Definition.Spec.Options
 		}
-		p := declaredPlace(options, f.analyzer.declared(leaf))
+		p := declaredPlace(options, f.analyzer.declared(leaf), f.secrets.Redact)
 		places = append(places, Place{Type: leaf.Type, Name: f.secrets.Redact(p.Name), Label: f.secrets.Redact(p.Label), Server: f.secrets.Redact(p.Server)})
 	}
 	return places
@@ -78,7 +78,8 @@ func (o placeOptions) values(name string) (texts []string) {
 	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 }
 
-func declaredPlace(options placeOptions, declared component.Declaration) Place {
+// declaredPlace hides secrets before it shortens a text, because hide does not find a piece of one.
+func declaredPlace(options placeOptions, declared component.Declaration, hide func(string) string) Place {
 	var servers, objects []string
 	for _, name := range serverOptions {
 		servers = append(servers, options.values(name)...)
@@ -93,9 +94,9 @@ func declaredPlace(options placeOptions, declared component.Declaration) Place {
 	}
 	var scheme, server string
 	if len(servers) > 0 { // the others are members of the same cluster
-		scheme, server = publicAddress(servers[0])
+		scheme, server = publicAddress(hide(servers[0]))
 	}
-	object := withoutExpressions(cmp.Or(declared.Place, strings.Join(objects, " ")))
+	object := withoutExpressions(hide(cmp.Or(declared.Place, strings.Join(objects, " "))))
 	if object == "" {
 		return Place{Name: scheme + server, Label: server}
 	}
@@ -105,7 +106,7 @@ func declaredPlace(options placeOptions, declared component.Declaration) Place {
 var (
 	expressions = regexp.MustCompile(`(?s)\$\{!.*\}`)
 	// addressParts finds the scheme, the first host and the path of an address.
-	addressParts = regexp.MustCompile(`^([\w+.-]+://)?(?:[^/?#]*@)?((?:[\pL\pN_.…-]*|\[[\w:.%]+\])(?::\d+)?)(?:(/[^?#;,]*)|[?#;,]|$)`)
+	addressParts = regexp.MustCompile(`^([\w+.-]+://)?(?:[^/?#]*@)?((?:[\pL\pN_.…*-]*|\[[\w:.%]+\])(?::\d+)?)(?:(/[^?#;,]*)|[?#;,]|$)`)
 )
 
 func withoutExpressions(text string) string { return expressions.ReplaceAllString(text, "…") }

@@ -12,7 +12,8 @@ import (
 
 func TestPlaces(t *testing.T) {
 	const reads, writes = profiler.KindConsumer, profiler.KindProducer
-	f := factory(t, components.Options{})
+	const webhook = "https://chat/hooks/hunter2"
+	f := factory(t, components.Options{Secrets: []string{webhook}})
 	for _, c := range []struct {
 		kind                profiler.Kind
 		text, label, server string
@@ -35,6 +36,7 @@ func TestPlaces(t *testing.T) {
 		{writes, `http: {url: 'https://erp/orders/${! meta("hunter2") }'}`, "erp/orders/…", ""},
 		{writes, `http: {url: 'https://shop:hunter2${! meta("a") }@erp/${! meta("b") }'}`, "", ""},
 		{writes, `mllp: {address: "lab.example:2575"}`, "lab.example:2575", ""},
+		{writes, `http: {url: "` + webhook + `"}`, "***", ""},
 		{writes, `drop: {}`, "", ""},
 	} {
 		places := f.Places(spec(t, c.kind, c.text))
