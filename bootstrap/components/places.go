@@ -44,7 +44,7 @@ func (f *Factory) Places(spec ports.Spec) (places []Place) {
 		if leaf.Definition != nil {
 			options.declared = leaf.Definition.Spec.Options
 		} else if native, is := f.analyzer.types.nativeType(leaf.Spec); is {
-			options.declared = native.Definition.Spec.Options
+			options.declared = native.Spec.Options
 		}
 		p := declaredPlace(options, f.analyzer.declared(leaf), f.secrets.Redact)
 		places = append(places, Place{Type: leaf.Type, Name: f.secrets.Redact(p.Name), Label: f.secrets.Redact(p.Label), Server: f.secrets.Redact(p.Server)})

@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// A known sender is locked out after MostRefusals in a row, or if it is still refused LongestRefusal after the first.
-	MostRefusals, LongestRefusal = 5, 10 * time.Minute
+	// MostRefusals in a row lock a known sender out.
+	MostRefusals = 5
+	// LongestRefusal is the time after its first refusal from which any further one does.
+	LongestRefusal = 10 * time.Minute
 	// ReportRefusalsFor is how long a lockout is reported after the last refusal.
 	ReportRefusalsFor = time.Hour
 )

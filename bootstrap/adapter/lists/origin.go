@@ -8,8 +8,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/lists/baseline"
 )
 
-// MetaKind is the metadata with the kind of a change, and MetaOrigin that with its Origin.
-const MetaKind, MetaOrigin = "change", "understudy-change"
+// The metadata with the kind of a change, and with its Origin.
+const (
+	MetaKind   = "change"
+	MetaOrigin = "understudy-change"
+)
 
 // Origin leads from a message behind a queue back to the key that it changes. Several lists may share a queue, and have equal keys.
 type Origin struct {
