@@ -28,6 +28,20 @@ func TestAnOutageIsOneIncident(t *testing.T) {
 	}
 }
 
+func TestAnOutageIsNotifiedAfterTheStallAndTheDelay(t *testing.T) {
+	t.Parallel()
+	for stall, want := range map[time.Duration]string{5 * time.Second: "", 20 * time.Second: "opened | resolved"} {
+		b := newBench()
+		b.stalling = true
+		b.hold(10 * time.Second)
+		b.hold(50*time.Second, reason(health.Disconnected, health.Degraded, 0))
+		b.stalling = false
+		b.hold(stall, reason(health.Stalled, health.Failing, 0))
+		b.hold(time.Minute)
+		b.want(t, want)
+	}
+}
+
 func TestAStallUpdatesTheIncidentOfItsStep(t *testing.T) {
 	t.Parallel()
 	disconnected, stalled := reason(health.Disconnected, health.Degraded, 0), reason(health.Stalled, health.Failing, 0)
