@@ -115,6 +115,15 @@ func RestID(id string, places []int) string {
 	return fmt.Sprintf("%s!rest-%x", id, sum[:8])
 }
 
+// batchSuffix matches what BatchID, RestID and HandledID append to an id.
+var batchSuffix = regexp.MustCompile(`^(#[0-9]+|!0\.[0-9]+|!rest-[0-9a-f]+|!error)+$`)
+
+// IsBatchOf reports whether an id was derived for a batch of a message. A batch has no history of its own.
+func IsBatchOf(id, message string) bool {
+	suffix, found := strings.CutPrefix(id, message)
+	return found && batchSuffix.MatchString(suffix)
+}
+
 // PartKey identifies a named part wherever a deployment or an edit moves it. Parts with one PartKey have one key at each receiver.
 func PartKey(occurrence string, name ports.PartName) ports.Digest {
 	return ports.DigestOf(occurrence, name.String())

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -67,9 +68,17 @@ func (w *worker) renew() {
 		c.Cluster, c.PlanWait, c.Queues = w.loop.term.Cluster, w.planWait, w.loop.term.Queues
 		c.Annotate = nil
 		if w.loop.Workflow.Config.History != spec.HistoryOff {
-			c.Annotate = w.loop.term.Annotate
+			c.Annotate = w.annotate
 		}
 	}))
+}
+
+// annotate adds a note to the history of a message, for which a step may have only the id of a batch.
+func (w *worker) annotate(id, text string) {
+	if t := w.current.Load(); t != nil && record.IsBatchOf(id, t.id) {
+		id = t.id
+	}
+	w.loop.term.Annotate(id, text)
 }
 
 // triesAgain shows operators why the current step has not finished.
