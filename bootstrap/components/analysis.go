@@ -41,6 +41,8 @@ type analyzer struct {
 	// legacy has the old behaviours of the file's level.
 	legacy compatibility.Legacy
 	work   *Work
+	// patients has the steps whose errors must not quote values.
+	patients *patientFlow
 
 	mu    sync.Mutex
 	trees map[ports.Spec]tree // guarded by mu

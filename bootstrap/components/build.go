@@ -100,7 +100,7 @@ func (b builder) service(s *steptree.Step) (ports.Service, error) {
 	if err != nil || hide == nil {
 		return made, err
 	}
-	return &redactingService{made, hide, b.errorFilter(s, b.hideInPart)}, nil
+	return &redactingService{made, hide, b.errorFilter(s, b.hideInPart), b.noterOf(s)}, nil
 }
 
 // hideInPart redacts the error of a part. Mappings route by its text and write it into messages, so below level 0.5 it keeps the private
@@ -163,7 +163,7 @@ func (b builder) producer(s *steptree.Step) (producer ports.Producer, err error)
 		producer = route.Prepared{Producer: producer, Processors: services, Path: s.Path}
 	}
 	if hide := b.errorFilter(s, b.secrets.Error); hide != nil {
-		producer = &redactingProducer{producer, hide}
+		producer = &redactingProducer{producer, hide, b.noterOf(s)}
 	}
 	return producer, nil
 }

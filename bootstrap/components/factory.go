@@ -85,6 +85,8 @@ type Options struct {
 	After *Factory
 	// Specs are all components of the file. Without them the factory has no Findings.
 	Specs iter.Seq[ports.Spec]
+	// WholeSpecs are Specs with the workflows that this node cannot build. Without them, patients' data is not followed out of its workflow.
+	WholeSpecs iter.Seq[ports.Spec]
 	// Known are the Findings of an earlier factory, or nil. What they have about an unchanged workflow is not analysed again.
 	Known *Findings
 	// Work gets the counts of the factory. It may be nil.
@@ -147,7 +149,7 @@ func New(options Options) (*Factory, error) {
 	a := &analyzer{
 		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},
 		lookupEnv: options.LookupEnv, relocate: options.Relocate, legacy: options.Level.Legacy(), work: cmp.Or(options.Work, &Work{}),
-		trees: map[ports.Spec]tree{}, learned: map[*yaml.Node]bool{},
+		trees: map[ports.Spec]tree{}, learned: map[*yaml.Node]bool{}, patients: newPatientFlow(before.patients),
 		common: component.Env{
 			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
 			Logger: slog.New(f.secrets.Handler(options.Logger.Handler())), Process: process, Adapter: &component.Scope{},
@@ -181,6 +183,9 @@ func New(options Options) (*Factory, error) {
 	a.runtime, f.types.runtime = f.runtime, f.runtime
 	faults = slices.Concat(faults, f.types.fill(options.Registry), a.checkResources(options.File, config.Resources))
 	f.analyzer, f.builder = a, builder{analyzer: a, memory: options.Memory, broken: errors.Join(f.secrets.Errors(faults)...)}
+	if options.WholeSpecs != nil {
+		a.patients.trace(options.WholeSpecs, a.queueNames)
+	}
 	f.findings = newRecorder(a, a.commonFingerprint(&options, config.Resources), options.Specs, options.Known)
 	return f, f.builder.broken
 }
@@ -286,6 +291,7 @@ func (f *Factory) ExpectPaths() { f.analyzer.servers.expectPaths() }
 // ChangeOver activates the resources and HTTP paths of this factory's file, in place of the previous file's.
 func (f *Factory) ChangeOver(ctx context.Context) error {
 	f.analyzer.servers.expectPaths()
+	f.analyzer.patients.activate()
 	return f.runtime.ChangeOver(ctx)
 }
 

@@ -23,24 +23,35 @@ var hl7Types = []string{"hl7", "format_hl7", "mllp"}
 // hider removes the values from the text of an error.
 type hider func(text string) string
 
-// hiderOf returns the hider of a step, which keeps the values in the step's configuration. It returns nil if the step gets no HL7.
+// hiderOf returns the hider of a step, which keeps the values in the step's configuration. It returns nil if the step cannot get HL7.
 func (a *analyzer) hiderOf(s *steptree.Step) hider {
 	isDiscreet := s.Kind != profiler.KindConsumer && slices.Contains(hl7Types, s.Type) // a consumer also evaluates message-id and order-by
-	if isDiscreet || !getsHL7(s.Root().Spec) {
+	root := &s.Root().Spec
+	always := getsHL7(root)
+	if isDiscreet || !always && !isFedByOthers(root) {
 		return nil
 	}
 	isConfigured := func(value string) bool { return anyText(value, s.Node, s.MessageID, s.OrderBy) }
-	return func(text string) string { return hl7.HideValues(a.secrets.Hide(text), isConfigured) } // half of a secret is not recognized
+	return func(text string) string {
+		if !always && !a.patients.reaches(root.Path) {
+			return text
+		}
+		return hl7.HideValues(a.secrets.Hide(text), isConfigured) // half of a secret is not recognized
+	}
 }
 
 // getsHL7 reports whether a step, or one before it in its workflow, handles HL7.
-func getsHL7(last ports.Spec) bool {
-	for spec := &last; spec != nil; spec = spec.Previous {
-		if hasHL7Component(spec.Node) || anyText(".hl7(", spec.Node, spec.MessageID, spec.OrderBy, spec.Track) {
+func getsHL7(last *ports.Spec) bool {
+	for spec := last; spec != nil; spec = spec.Previous {
+		if handlesHL7(spec) {
 			return true
 		}
 	}
 	return false
+}
+
+func handlesHL7(spec *ports.Spec) bool {
+	return hasHL7Component(spec.Node) || anyText(".hl7(", spec.Node, spec.MessageID, spec.OrderBy, spec.Track)
 }
 
 func hasHL7Component(node *yaml.Node) bool {

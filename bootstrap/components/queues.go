@@ -30,7 +30,7 @@ func (a *analyzer) queueUse(s *steptree.Step) (use ports.QueueUse, uses bool) {
 
 // isIncompleteReader reports whether a component is the consumer of a queue, and lacks a variable.
 func (a *analyzer) isIncompleteReader(spec ports.Spec, s *steptree.Step) bool {
-	if s.Kind != profiler.KindConsumer || s.Type != "queue" || s.Definition == nil || s.Options == nil {
+	if s.Kind != profiler.KindConsumer || s.Type != typeQueue || s.Definition == nil || s.Options == nil {
 		return false
 	}
 	_, faults := a.source(spec.File).Resolve(spec.Node)

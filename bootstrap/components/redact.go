@@ -46,11 +46,16 @@ type redactingService struct {
 	ports.Service
 	hide       func(error) error
 	hideInPart func(error) error
+	reasons    *reasonNoter
 }
 
 func (s *redactingService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	batches, err := s.Service.Process(ctx, batch)
+	s.reasons.note(ctx, batch, err)
 	for _, b := range batches {
+		if s.reasons != nil {
+			s.reasons.note(ctx, b, b.Err())
+		}
 		if own, _ := message.Own(b); own != nil {
 			own.ChangeErr(s.hideInPart)
 		}
@@ -64,7 +69,8 @@ func (s *redactingService) Close(ctx context.Context) error {
 
 type redactingProducer struct {
 	ports.Producer
-	hide func(error) error
+	hide    func(error) error
+	reasons *reasonNoter
 }
 
 func (p *redactingProducer) Open(ctx context.Context) error {
@@ -72,12 +78,15 @@ func (p *redactingProducer) Open(ctx context.Context) error {
 }
 
 func (p *redactingProducer) Produce(ctx context.Context, batch ports.Batch) error {
-	return p.redact(p.Producer.Produce(ctx, batch))
+	err := p.Producer.Produce(ctx, batch)
+	p.reasons.note(ctx, batch, err)
+	return p.redact(err)
 }
 
 func (p *redactingProducer) ProduceGroup(ctx context.Context, group ports.Group) []error {
 	results := bridge.ForwardGroup(ctx, p.Producer, group, len(group.Writes))
 	for i, err := range results {
+		p.reasons.note(group.Writes[i].Context, group.Writes[i].Batch, err) //nolint:contextcheck // it has the Call of the message
 		results[i] = p.redact(err)
 	}
 	return results
