@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
@@ -104,17 +106,17 @@ func (e *estate) start() (stop func()) {
 	ctx, cancel := context.WithCancel(e.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- runChecked(ctx, s, e.options(), func(error) {}) }()
-	conn, err := management.Dial(ControlSocket(filepath.Join(e.dir, "data")))
-	for err != nil || !e.hasStarted() {
+	var conn *grpc.ClientConn
+	for conn == nil || !e.hasStarted() {
 		select {
 		case err := <-ended:
 			e.Fatalf("the node has exited: %v", err)
 		case <-time.After(100 * time.Millisecond):
 		}
-		if err != nil {
-			conn, err = management.Dial(ControlSocket(filepath.Join(e.dir, "data")))
+		if conn != nil {
+			continue
 		}
-		if err == nil {
+		if conn, err = management.Dial(ControlSocket(filepath.Join(e.dir, "data"))); err == nil {
 			e.client = controlv1.NewControlServiceClient(conn)
 		}
 	}
