@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 )
 
 // willingQuorum records every set at once.
@@ -25,9 +26,8 @@ func crashWithTail(net *network, master *node, number uint64, tail ...cluster.Op
 	for _, other := range master.others() {
 		net.cut(master.id, other.ID)
 	}
-	for _, op := range tail {
-		master.Commit(term(number, master.id), op, true, nil)
-	}
+	// The journal may write a second entry only after the first is committed.
+	master.CommitGroup(term(number, master.id), changesOf(tail), func([]logentry.Outcome) {})
 	time.Sleep(100 * time.Millisecond)
 	net.kill(master)
 	net.heal()
