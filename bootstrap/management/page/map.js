@@ -42,8 +42,12 @@ const chainView = ({ key, wide, width, height, parts, links, path }) => drawing(
 const arrow = () => drawing('svg', { class: 'symbols', 'aria-hidden': 'true' },
   drawing('marker', { id: 'arrow', markerUnits: 'userSpaceOnUse', markerWidth: 8, markerHeight: 8, refX: 7, refY: 4, orient: 'auto' }, drawing('path', { d: 'M0 0L8 4L0 8z' })));
 
-// rateOf is empty while no master answers.
-const rateOf = (workflows) => workflows[0].flow && rate(workflows.reduce((sum, w) => sum + w.flow.perSecond, 0));
+// rateOf counts a message where it enters some workflows, and not again behind their queues. It is empty while no master answers.
+function rateOf(workflows) {
+  const names = new Set(workflows.map((w) => w.name));
+  const isFedByThem = (w) => w.edges.some((l) => l.from.kind === 'queue' && l.from.writers.some((name) => names.has(name)));
+  return workflows[0].flow && rate(workflows.filter((w) => !isFedByThem(w)).reduce((sum, w) => sum + w.flow.perSecond, 0));
+}
 
 // standing says how many of some workflows are in trouble.
 function standing(workflows) {
