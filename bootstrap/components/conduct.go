@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/nested"
@@ -99,10 +100,12 @@ func (a *analyzer) removes(leaf *steptree.Step) bool {
 }
 
 func writingStep(s *steptree.Step) ports.WritingStep {
-	if s.Label != "" {
-		return ports.WritingStep{Name: s.Name, Label: s.ID}
+	w := ports.WritingStep{Name: s.Name, Label: s.ID}
+	if s.Label == "" {
+		w.Label = fmt.Sprintf("%s (%s, line %d)", s.Root().ID, s.Type, s.Node.Line)
 	}
-	return ports.WritingStep{Name: s.Name, Label: fmt.Sprintf("%s (%s, line %d)", s.Root().ID, s.Type, s.Node.Line)}
+	w.KeyedByContent = s.Kind == profiler.KindService && native.IsKeyedByContent(s)
+	return w
 }
 
 // withResources returns a service and those inside it in the order of the file, with the services of each resource after its first use.

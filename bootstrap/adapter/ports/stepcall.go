@@ -43,6 +43,8 @@ type Journal interface {
 type WritingStep struct {
 	// Name is unique in its component, and does not depend on its position. Label describes it for an operator.
 	Name, Label string
+	// KeyedByContent is set if its key depends on what it sends, because one part can reach it several times.
+	KeyedByContent bool
 }
 
 // Extent is how much of a message a writer has delivered. The values rise, and are stored.

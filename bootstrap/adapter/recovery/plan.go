@@ -80,6 +80,8 @@ type writer struct {
 	extent     ports.Extent
 	// remembers is set if a repeat leaves out the writes that the receiver has accepted.
 	remembers bool
+	// keyedByContent is that of its ports.WritingStep.
+	keyedByContent bool
 }
 
 // planner makes one Plan. It changes its own copy of the candidate.
@@ -140,11 +142,12 @@ func (p *planner) read() error {
 	add := func(index int, id string, inner []ports.WritingStep, remembers bool) {
 		step := p.route.KeyAt(index)
 		if len(inner) == 0 {
-			p.writers = append(p.writers, writer{step, id, index, written[step], remembers})
+			p.writers = append(p.writers, writer{key: step, label: id, index: index, extent: written[step], remembers: remembers})
 		}
 		for _, s := range inner {
 			key := record.WriterKey(step, s.Name)
-			p.writers = append(p.writers, writer{key, s.Label, index, max(written[key], min(written[step], ports.ExtentInDoubt)), remembers})
+			extent := max(written[key], min(written[step], ports.ExtentInDoubt))
+			p.writers = append(p.writers, writer{key: key, label: s.Label, index: index, extent: extent, remembers: remembers, keyedByContent: s.KeyedByContent})
 		}
 	}
 	policy := p.Policy
@@ -228,6 +231,9 @@ func (p *planner) warning() string {
 	case p.edited && p.choice.Rest && slices.ContainsFunc(p.writers, p.hasUnknownAttempt):
 		return "the cluster has no record of the last attempt, as after a restore. If that had an edit, it had another key, and the message " +
 			"can arrive twice: check what the receivers have"
+	case p.edited && p.choice.Rest && slices.ContainsFunc(p.writers, p.mayDoubleEdit):
+		return "a nested request may have arrived, and its key depends on its content. If the edit changes that request, it can arrive twice: " +
+			"check what the receiver has"
 	}
 	return ""
 }
@@ -245,6 +251,11 @@ func (p *planner) keepsResults() bool {
 // hasUnknownAttempt reports whether a write is in doubt although its last recorded attempt was refused.
 func (p *planner) hasUnknownAttempt(w writer) bool {
 	return w.extent == ports.ExtentInDoubt && p.Envelope.Written[w.key] == ports.ExtentRefused
+}
+
+// mayDoubleEdit reports whether the retry repeats a write that is in doubt, and cannot keep its key if the edit changes it.
+func (p *planner) mayDoubleEdit(w writer) bool {
+	return w.keyedByContent && w.index >= p.next && w.extent == ports.ExtentInDoubt
 }
 
 func (p *planner) isNested(index int) bool {
@@ -316,7 +327,7 @@ func (p *planner) describe(w writer) PlannedWrite {
 		return with(New, "")
 	case p.choice.Resend, editChangesKey:
 		return with(New, ", and can take this as a second message")
-	case p.choice.FromStart, isComputedAgain && w.index > p.next, p.edited && p.splitsInside(w.index):
+	case p.choice.FromStart, isComputedAgain && w.index > p.next, p.edited && (p.splitsInside(w.index) || w.keyedByContent):
 		return with(Repeated, "; a part, an address or a nested request that changes gets a new key")
 	case p.edited && p.hasUnknownAttempt(w):
 		return with(Repeated, "; an edit that was sent before a restore had another key")

@@ -44,6 +44,10 @@ func TestFindings(t *testing.T) {
 			},
 			producer: "one", change: change{kind: raiseTimeouts}, faults: []fault{{"s4", 4, refusal}, {mirrorCalls, 13, crashBefore}, deploys},
 		},
+		"the plan shows that an edit changes the key of a request in parallel": {
+			source: "queue", steps: []step{{kind: parallel, name: "s1", inner: []step{{kind: write, name: "s2"}}}}, producer: "one",
+			options: []string{holdsUnsure}, faults: []fault{{"s2", 1, lostResponse}}, correction: "edit rest",
+		},
 		"a message keeps its number when it starts over under new keys": {
 			source: "queue", steps: []step{{kind: number, name: "s100"}}, producer: "one", options: []string{holdsUnsure},
 			faults: []fault{{"out1", 1, lostResponse}}, correction: "from-start resend",

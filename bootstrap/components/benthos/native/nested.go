@@ -69,6 +69,11 @@ func GetsPartsOnce(s *steptree.Step) bool {
 	return true
 }
 
+// IsKeyedByContent reports whether the key of a nested service contains a digest of its input.
+func IsKeyedByContent(s *steptree.Step) bool { return getsKeyFromGuard(s) && !GetsPartsOnce(s) }
+
+func getsKeyFromGuard(s *steptree.Step) bool { return s.Type == "http" || s.Type == "command" }
+
 // WithPlaceholders returns a copy of the configuration of a step, with a placeholder for each registered service. An http or command
 // service stays in Benthos, because it may stand in a loop, and gets its key from its guard. texts and copies are those of WithCopies.
 func WithPlaceholders(step *steptree.Step, texts map[*yaml.Node]string, copies map[*yaml.Node]*yaml.Node) *yaml.Node {
@@ -87,7 +92,7 @@ func WithPlaceholders(step *steptree.Step, texts map[*yaml.Node]string, copies m
 			contents[s.Node] = slices.Clip(s.Node.Content)
 		}
 		contents[s.Node] = append(contents[s.Node], &yaml.Node{Kind: yaml.ScalarNode, Value: StepField}, &yaml.Node{Kind: yaml.ScalarNode, Value: s.ID})
-		if s.Type == "http" || s.Type == "command" {
+		if getsKeyFromGuard(s) {
 			contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: KeyField}, &yaml.Node{Value: s.Key})
 			if GetsPartsOnce(s) {
 				contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: OnceField}, &yaml.Node{Value: "true"})
