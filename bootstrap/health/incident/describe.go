@@ -25,7 +25,7 @@ type StepID struct{ Workflow, Step string }
 func (adapter *Adapter) Describe(v *health.Verdict) map[string]Alarm {
 	steps, diverted := map[string][]health.Step{}, map[string]int64{}
 	for i := range v.Workflows {
-		steps[v.Workflows[i].ID], diverted[v.Workflows[i].ID] = v.Workflows[i].Steps, int64(v.Workflows[i].Diverted)
+		steps[v.Workflows[i].ID], diverted[v.Workflows[i].ID] = v.Workflows[i].Steps, v.Workflows[i].Diverted
 	}
 	alarms := map[string]Alarm{}
 	for _, r := range slices.Backward(v.Reasons) { // of several with one key, the worst remains
