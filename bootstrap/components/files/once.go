@@ -66,7 +66,7 @@ func (o *output) isRepeat(ctx context.Context, part *component.Message, earlier 
 	same := earlier.SameContent || host.Format() >= component.FormatKeys && !part.Term.IsZero()
 	switch {
 	case can && verifier.Exact():
-		return earlier.Fresh && earlier.SameContent && (part.PossibleDuplicate || o.config.removesDuplicates())
+		return earlier.SameContent && (part.PossibleDuplicate || earlier.Fresh && o.config.removesDuplicates())
 	case part.PossibleDuplicate:
 		return same
 	}

@@ -48,6 +48,11 @@ func TestFindings(t *testing.T) {
 			source: "queue", steps: []step{{kind: parallel, name: "s1", inner: []step{{kind: write, name: "s2"}}}}, producer: "one",
 			options: []string{holdsUnsure}, faults: []fault{{"s2", 1, lostResponse}}, correction: "edit rest",
 		},
+		"a late retry does not repeat a file that its recipient has taken": {
+			source: "queue", steps: []step{{kind: lookup, name: "s1"}, {kind: number, name: "s102"}, {kind: number, name: "s100"}},
+			producer: folderAndAPI, change: swap,
+			options: []string{collectsFiles, holdsUnsure}, faults: []fault{{mirrorCalls, 18, crashBefore}, {"out2", 1, crashAfter}, deploys},
+		},
 		"a message keeps its number when it starts over under new keys": {
 			source: "queue", steps: []step{{kind: number, name: "s100"}}, producer: "one", options: []string{holdsUnsure},
 			faults: []fault{{"out1", 1, lostResponse}}, correction: "from-start resend",
