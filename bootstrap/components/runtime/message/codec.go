@@ -171,7 +171,7 @@ func unmarshalJSON(data []byte) (any, error) {
 
 // plainNumber returns a number as an int64 or a float64 if that is written in the same way, else unchanged.
 func plainNumber(number json.Number) any {
-	if whole, err := number.Int64(); err == nil {
+	if whole, err := number.Int64(); err == nil && number != "-0" {
 		return whole
 	}
 	if fraction, err := number.Float64(); err == nil {

@@ -2,6 +2,7 @@ package message_test
 
 import (
 	"io"
+	"math"
 	"net/url"
 	"strings"
 	"testing"
@@ -76,5 +77,19 @@ func TestMarshalWritesWhatPackageProtoWrites(t *testing.T) {
 	must(t, err)
 	if p := decoded.Batches[0].Parts[0]; string(again) != string(payload) || len(p.Meta) != 5 || p.Place != 201 || p.Name != 5 || !p.Failed || p.Types == nil {
 		t.Errorf("%q\nis %v", payload, &decoded)
+	}
+}
+
+// The Avro keys -0 and 0 are different bytes, and so different keys for Kafka.
+func TestMetadataKeepsTheSignOfZero(t *testing.T) {
+	var codec message.Codec
+	part := service.NewMessage(nil)
+	part.MetaSetMut("key", map[string]any{"offset": math.Copysign(0, -1)})
+	payload, err := codec.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, component.FormatNewest)
+	must(t, err)
+	batches, err := codec.Unmarshal(payload)
+	must(t, err)
+	if got := batches[0].Meta("key"); got != `{"offset":-0}` {
+		t.Errorf("the key is %s", got)
 	}
 }
