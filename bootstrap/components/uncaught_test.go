@@ -134,3 +134,13 @@ func TestFailedPieceInATryDoesNotMakeOthersSkipIt(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedPieceSkipsTheRestOfATryWhenErrorsPass(t *testing.T) {
+	const services = `services: [{try: [{unarchive: {format: lines}}, {mapping: 'root = if content() == "bad" { throw("no") }'}, ` +
+		`{mapping: root = content().uppercase()}, {archive: {format: concatenate}}]}, {catch: [{mapping: root = "caught"}]}]`
+	for content, want := range map[string]string{"bad a bad b": "caught AB caught", "a bad b": "AB caught", "a b": "AB"} {
+		w := run(t, workflow(fromFolder, "producer: {file: {path: DIR/out}}", "on-error: pass", services))
+		w.drop(t, "order", strings.ReplaceAll(content, " ", "\n"))
+		w.eventually(t, content+" gives "+want, func() bool { return strings.Join(w.lines(), " ") == want })
+	}
+}

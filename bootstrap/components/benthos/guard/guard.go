@@ -69,8 +69,11 @@ func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch
 }
 
 func (g *Guard) skipFailed(ctx context.Context, given service.MessageBatch, run uncaught.Run) ([]service.MessageBatch, error) {
-	if g.handles {
+	switch {
+	case g.handles:
 		return run(ctx, given)
+	case g.inTry: // Benthos passes on a failed piece that follows a sound one
+		return uncaught.SkipAlways(ctx, given, run)
 	}
 	return uncaught.Skip(ctx, given, run)
 }

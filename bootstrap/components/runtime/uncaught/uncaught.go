@@ -59,7 +59,15 @@ func isUncaught(ctx context.Context, m *service.Message) bool {
 
 // Skip runs a processor without the parts that have an uncaught error. They keep their places among its results.
 func Skip(ctx context.Context, given service.MessageBatch, run Run) ([]service.MessageBatch, error) {
-	if !slices.ContainsFunc(given, hasFailed) || !isEnforced(ctx) {
+	if !isEnforced(ctx) {
+		return run(ctx, given)
+	}
+	return SkipAlways(ctx, given, run)
+}
+
+// SkipAlways is Skip also in a call to which the rule does not apply.
+func SkipAlways(ctx context.Context, given service.MessageBatch, run Run) ([]service.MessageBatch, error) {
+	if !slices.ContainsFunc(given, hasFailed) {
 		return run(ctx, given)
 	}
 	aside := &Aside{}
