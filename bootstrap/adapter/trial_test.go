@@ -278,6 +278,29 @@ func TestTrialAwaitsAConnection(t *testing.T) {
 	})
 }
 
+// The producer mllp reports an outage from a failed write until the next one.
+func TestRetryOfASuspectDoesNotAwaitAConnection(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.shared = true
+		const write = "produce files/w/producer a as a possible-duplicate=true"
+		began := time.Now()
+		w.factory.away = func() error {
+			if time.Now().After(began) {
+				return errUnconnected
+			}
+			return nil
+		}
+		w.plan(write, errors.New("silent"), errors.New("silent"))
+		a := w.start(t, workflowText("retries: 3"), taken(2, "a", cluster.EntryProducing, ""))
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		if !w.done["a"] {
+			t.Error(w.calls())
+		}
+		stop(t, a)
+	})
+}
+
 // A suspect is tried when another node could go on, or none has come for long.
 func TestTrialAwaitsAStandby(t *testing.T) {
 	for name, comes := range map[string]time.Duration{"one comes": 5 * time.Second, "none": time.Hour} {

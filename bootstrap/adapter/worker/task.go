@@ -60,6 +60,8 @@ type task struct {
 	resumes bool
 	// provisional says that it is a suspect whose trials are a flow.ProvisionalTrial.
 	provisional bool
+	// trialStep is the step of the latest trial.
+	trialStep string
 	// endTrial ends the open flow.SpanTrial.
 	endTrial func()
 	// producer is that of the open flow.SpanProduce, or nil. partProgress may be nil even then.

@@ -72,7 +72,10 @@ func (t *task) wasOutOfReach() bool {
 func (w *worker) beginTrial(t *task, step string) (end func()) {
 	l, trials, id, producer := w.loop, &w.loop.term.trials, t.id, t.producer
 	// Without a connection the message cannot crash the node, and other suspects can have their trial. It may not need the missing one.
-	if producer != nil && w.acquireSlot(w.ctx, true) {
+	// A retry does not wait: some producers report an outage until their next write, which connects.
+	isRetry := t.trialStep == step
+	t.trialStep = step
+	if producer != nil && w.acquireSlot(w.ctx, true) && !isRetry {
 		w.poll(func() bool { return producer.Unconnected() == nil })
 	}
 	leave := func() {}
