@@ -76,11 +76,6 @@ func (a *analyzer) producerConduct(root *steptree.Step) ports.Conduct {
 	return c
 }
 
-// isKeyless returns ports.Conduct.Keyless for a leaf.
-func (a *analyzer) isKeyless(leaf *steptree.Step) bool {
-	return a.runtime.Contains(leaf.Node, "mllp") != ""
-}
-
 func hasReceiver(leaf *steptree.Step) bool {
 	return !slices.Contains([]string{"drop", "reject", "reply", "sync_response"}, leaf.Type)
 }
@@ -135,6 +130,14 @@ func (a *analyzer) withResources(root *steptree.Step) (all []*steptree.Step) {
 	}
 	add(root)
 	return all
+}
+
+// earlierServices returns the services of a workflow before one of its steps, at any depth and in the order of the file.
+func (a *analyzer) earlierServices(step ports.Spec) (earlier []*steptree.Step) {
+	for spec := step.Previous; spec != nil && spec.Kind == profiler.KindService && spec.Node != nil; spec = spec.Previous {
+		earlier = append(a.withResources(a.tree(*spec).Step), earlier...)
+	}
+	return earlier
 }
 
 // units returns the services inside a step whose results the journal records as a whole.

@@ -117,3 +117,53 @@ func TestControlIDFromAnErrorHandlerIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestControlIDThatIsNotKeptIsReported(t *testing.T) {
+	const (
+		accepted = ""
+		refused  = "refused"
+		toDrop   = "producer: {drop: {}}"
+		shared   = "consumer: {http: {address: '127.0.0.1:0', path: /in}}"
+	)
+	steps := strings.NewReplacer("WRITE", "{mllp: {address: 'lab:2575'}}", "STAMP", newControlID, "RANDOM", "'root = uuid_v4()'")
+	for name, test := range map[string]struct {
+		level, want string
+		parts       []string
+	}{
+		"request_map":         {"0.8", refused, []string{fromFolder, toDrop, "services: [{branch: {request_map: RANDOM, processors: [{produce: WRITE}]}}]"}},
+		"inside a branch":     {"0.8", accepted, []string{fromFolder, toDrop, "services: [{branch: {processors: [STAMP, {produce: WRITE}]}}]"}},
+		"branch of a handler": {"0.8", refused, []string{fromFolder, toDrop, "on-error: {services: [{branch: {request_map: RANDOM, processors: [{produce: WRITE}]}}], " + toDrop + "}"}},
+		"on-error":            {"0.8", "set original: true", []string{fromFolder, toDrop, "services: [STAMP]", "on-error: WRITE"}},
+		"original":            {"0.8", accepted, []string{fromFolder, toDrop, "services: [STAMP]", "on-error: {original: true, producer: WRITE}"}},
+		"all nodes":           {"0.8", "on the master", []string{"nodes: all", shared, "services: [STAMP]", "producer: WRITE"}},
+		"old level":           {"0.6", "adapter.compatibility", []string{fromFolder, toDrop, "services: [{try: [STAMP, {produce: WRITE}]}]"}},
+		"old level, producer": {"0.6", accepted, []string{fromFolder, "services: [STAMP]", "producer: WRITE"}},
+		"only the name": {"0.7", accepted, []string{
+			fromFolder, toDrop, "on-error: {services: [{workflow: {meta_path: '', branches: {mllp: {processors: [STAMP]}}}}], " + toDrop + "}",
+		}},
+	} {
+		cfg, made, err := configure(t, t.TempDir(), withLevel(test.level, steps.Replace(workflow(test.parts...))), components.Options{})
+		if err != nil || test.want == refused {
+			if test.want != refused || !strings.Contains(fmt.Sprint(err), "accept: [duplicates]") {
+				t.Errorf("%s: %v", name, err)
+			}
+			continue
+		}
+		_, warnings := made.Survey(cfg.Specs)
+		if text := fmt.Sprint(warnings); strings.Contains(text, "only by its content") != (test.want != accepted) || !strings.Contains(text, test.want) {
+			t.Errorf("%s: %v", name, warnings)
+		}
+	}
+}
+
+func TestSharedErrorHandlerNeedsTheConsentOfAllWorkflows(t *testing.T) {
+	for accepted, refused := range map[string]bool{"[duplicates]": false, "[unconfirmed]": true} {
+		text := fmt.Sprintf(`adapter: {id: ward, compatibility: "0.8", channels: [{id: adt, on-error: {services: [%s], producer: {mllp: {address: 'lab:2575'}}},
+  workflows: [{id: a, accept: [duplicates], %[2]s}, {id: b, accept: %s, %[2]s}]}]}`,
+			newControlID, "consumer: {generate: {mapping: root = 1}}, producer: {drop: {}}", accepted)
+		_, _, err := configure(t, t.TempDir(), text, components.Options{})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "write to a queue") {
+			t.Errorf("%s: %v", accepted, err)
+		}
+	}
+}

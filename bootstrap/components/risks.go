@@ -66,6 +66,7 @@ func (a *analyzer) hazards(root *steptree.Step) []error {
 // risks reports those of a leaf.
 func (v *survey) risks(s *steptree.Step) {
 	v.unrepeatable(s)
+	v.keylessRepeats(s)
 	v.uncheckedColumns(s)
 	switch {
 	case s.Definition != nil:
