@@ -79,6 +79,7 @@ func (v *survey) risks(s *steptree.Step) {
 	for inner := range s.All {
 		if inner.Kind == profiler.KindService {
 			v.serviceRisks(inner)
+			v.skippedSteps(inner)
 		}
 		v.callRisks(inner)
 	}

@@ -198,6 +198,8 @@ var behaviours = []behaviour{
 		"`collect` writes separate files for records that differ in `name`, `header` or `footer`"},
 	{V08, ofWorkflow, func(l *Legacy) *bool { return &l.NoSubprocessWarning }, uses("subprocess", "dynamic", "ws_path"),
 		"The check reports that the consumers `subprocess` and `dynamic`, and a `ws_path`, can lose data in transit"},
+	{V08, ofWorkflow, func(l *Legacy) *bool { return &l.NoSkippedStepWarnings }, uses("while", "try"),
+		"The check reports a `while` after a split, a `try` inside a handler, and a handler inside a `try`"},
 	{V08, ofAdapter, func(l *Legacy) *bool { return &l.LostMirrorIsHealthy }, func(f facts) bool { return f.Election },
 		"Health is degraded after the loss of the mirror, as when all nodes stop while it is in memory"},
 	{V08, ofWorkflow, func(l *Legacy) *bool { return &l.ExpectsOnlyArrivals }, func(f facts) bool { return f.Expects && !f.SetsChanges },

@@ -126,6 +126,8 @@ type Legacy struct {
 	NoStdinWarning bool
 	// NoSubprocessWarning does the same for the inputs subprocess and dynamic, and for the WebSocket endpoint of an HTTP consumer.
 	NoSubprocessWarning bool
+	// NoSkippedStepWarnings does not warn of a while after a split, a try inside a handler, or a handler inside a try.
+	NoSkippedStepWarnings bool
 	// NoSplitLookupWarning does not warn of a lookup that misses the rows of earlier parts of its message.
 	NoSplitLookupWarning bool
 	// MissingNetworkOnlyWarns lets -configcheck succeed on a machine that has no network for the election.
