@@ -162,19 +162,8 @@ func TestRowChangesInFlight(t *testing.T) {
 		}
 
 		newOutbox(query)
-		query("insert into outbox (id, item) values (1, 'x')")
-		c := consumer(t.Context(), t, "url: "+s.url, "table: outbox")
-		for _, want := range []string{"<nil>", "keeps changing"} {
-			d := receive(t, c)
-			query("update outbox set item = concat(item, 'x')")
-			if err := d.Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), want) {
-				t.Errorf("a row that changes each time: %v, want %s", err, want)
-			}
-		}
-
-		newOutbox(query)
 		query("insert into outbox (id, item) values (1, 'one'), (1, 'another')")
-		c = consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
+		c := consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
 		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || c.Unconnected() != nil || query("select count(*) from outbox") != "2" {
 			t.Errorf("a key that is not unique: %v", err)
 		}

@@ -100,6 +100,7 @@ type rowState struct {
 	problem error
 	// row is the latest version that was taken. sent is one whose message is done, and that could not be marked. Both may be nil.
 	row, sent *row
+	watch     changeWatch
 	naming
 }
 
@@ -112,8 +113,6 @@ const (
 	// The pauses before a row that has failed is taken again.
 	firstPause = time.Second
 	maxPause   = time.Minute
-	// restlessPause is the pause for a row that has changed in flight twice in a row.
-	restlessPause = time.Hour
 	// maxReadAhead is the size of the rows at which a poll takes no more.
 	maxReadAhead = 8 << 20
 )
@@ -302,6 +301,14 @@ func (p *poller) take(r *row, columns []column, cells [][]byte) int {
 		p.Logger.Warn("a row is left in the table", "component", p.Path, "error", state.problem)
 		return 0
 	}
+	if pause := state.watch.observe(r.Digest); pause > 0 {
+		state.until = time.Now().Add(pause)
+		if state.watch.changes >= restlessChanges {
+			state.problem = fmt.Errorf("the row with %s %.100q keeps changing: list the columns that identify a row in compare", p.config.key, r.key)
+			p.Logger.Warn("a row is left in the table", "component", p.Path, "error", state.problem)
+		}
+		return 0
+	}
 	r.inherited = !p.wasAll || state.row != nil && state.row.inherited && state.id == ""
 	p.occupyLocked(state, r)
 	p.next = append(p.next, r)
@@ -408,9 +415,8 @@ func (p *poller) release(r *row, failure, unmarked error) error {
 	p.checks.wakeLocked()
 	switch state := p.rows[r.key]; {
 	case errors.Is(unmarked, errChanged) && errors.Is(state.fault, errChanged):
-		// A column such as now() in a view differs at each read, and each attempt would add a failed message.
-		unmarked = fmt.Errorf("%s: the row with %s %.100q keeps changing: list the columns that identify a row in compare", p.config.Path, p.config.key, r.key)
-		state.busy, state.problem, state.changed, state.until = false, unmarked, true, time.Now().Add(restlessPause)
+		state.busy, state.changed, state.watch.digest = false, true, r.Digest
+		return nil
 	case errors.Is(unmarked, errChanged):
 		state.busy, state.problem, state.changed = false, nil, true
 		state.sent = r
