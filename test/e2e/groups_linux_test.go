@@ -244,6 +244,7 @@ func BenchmarkEveryday(b *testing.B) {
 		{"replicated", replicatedRates(linesWorkflow)},
 		{"batch", replicatedRates(strings.Replace(linesWorkflow, "records: lines", "records: lines, batch: 512", 1))},
 		{"receiver", func(b *testing.B) (ours, benthos float64) { return receiverRates(b, 3000, 0) }},
+		{"calls", replicatedCallRates},
 		{"slow-receiver", func(b *testing.B) (ours, benthos float64) { return receiverRates(b, 400, 20*time.Millisecond) }},
 	} {
 		b.Run(everyday.name, func(b *testing.B) {
@@ -287,22 +288,28 @@ func rowRates(workflow string, rows int) func(*testing.B) (ours, psql float64) {
 	}
 }
 
-// receiverRates posts each line of a file, one at a time, to a receiver that responds after a delay.
-func receiverRates(b *testing.B, lines int, delay time.Duration) (ours, benthos float64) {
+// receiverJob posts each line of a file, one at a time, to a receiver that responds after a delay. output does the same in Benthos, and
+// reset makes the receiver count from zero.
+func receiverJob(b *testing.B, delay time.Duration) (j job, output string, reset func()) {
 	var received atomic.Int64
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		time.Sleep(delay)
 		received.Add(1)
 	}))
-	defer receiver.Close()
-	j := job{
+	b.Cleanup(receiver.Close)
+	j = job{
 		Cluster: untuned(b, fmt.Sprintf("consumer: {fs: {directory: DIR/in, records: lines}}, producer: {http: {url: %q}}", receiver.URL)),
 		record:  func(n int) string { return fmt.Sprintln(n) }, arrived: func() int { return int(received.Load()) },
 	}
-	end := nativeStream(b, fmt.Sprintf("input: {file: {paths: [%q]}}\noutput: {http_client: {url: %q, max_in_flight: 1}}\nlogger: {level: NONE}", j.write(b, 3*lines), receiver.URL))
+	return j, fmt.Sprintf("{http_client: {url: %q, max_in_flight: 1}}", receiver.URL), func() { received.Store(0) }
+}
+
+func receiverRates(b *testing.B, lines int, delay time.Duration) (ours, benthos float64) {
+	j, output, reset := receiverJob(b, delay)
+	end := nativeStream(b, fmt.Sprintf("input: {file: {paths: [%q]}}\noutput: %s\nlogger: {level: NONE}", j.write(b, 3*lines), output))
 	benthos = awaitCount(b, j.arrived, 3*lines)
 	end()
-	received.Store(0)
+	reset()
 	return j.rate(b, lines), benthos
 }
 

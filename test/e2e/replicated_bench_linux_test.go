@@ -25,7 +25,10 @@ func replicatedRates(workflow string) func(*testing.B) (ours, benthos float64) {
 	const lines = 100_000
 	return func(b *testing.B) (ours, benthos float64) {
 		j := linesJobOn(untuned(b, workflow))
-		benthos = relayRate(b, j.write(b, lines), lines)
+		output, file := appending(b)
+		end := startRelay(b, j.write(b, lines), fmt.Sprintf("input: {relay: {}}\npipeline: {threads: 1, processors: %s}\noutput: %s", uppercase, output))
+		benthos = awaitCount(b, linesIn(file), lines)
+		end()
 		j.feed(b, lines)
 		ours = awaitCount(b, j.arrived, lines)
 		checkLines(b, j, lines)
@@ -33,28 +36,47 @@ func replicatedRates(workflow string) func(*testing.B) (ours, benthos float64) {
 	}
 }
 
-func relayRate(b *testing.B, input string, lines int) float64 {
+// replicatedCallRates posts lines one at a time. Its baseline also repeats at most one call after a crash: Benthos reads ahead from the stream
+// of replicatedRates, and waits for the acknowledgement of each line before the next call.
+func replicatedCallRates(b *testing.B) (ours, benthos float64) {
+	const lines = 5000
+	j, output, reset := receiverJob(b, 0)
+	end := startRelay(b, j.write(b, lines), "input: {relay_one: {}}\noutput: "+output)
+	benthos = awaitCount(b, j.arrived, lines)
+	end()
+	reset()
+	j.feed(b, lines)
+	return awaitCount(b, j.arrived, lines), benthos
+}
+
+// startRelay starts three NATS servers, a Benthos stream that publishes the lines of a file, and the stream reader.
+func startRelay(b *testing.B, file, reader string) (end func()) {
 	config := filepath.Join(b.TempDir(), "nats.conf")
 	check(b, os.WriteFile(config, []byte("jetstream {sync_interval: always}\n"), 0o600))
 	program := filepath.Join(b.TempDir(), "nats-server")
 	check(b, cluster.BuildServer(b.Context(), program, "github.com/nats-io/nats-server/v2"))
 	servers := testserver.StartNATS(b, program, 3, "-c", config)
-	for _, server := range servers {
-		defer server.Kill()
-	}
 	conn, err := nats.Connect(servers[0].URL)
 	check(b, err)
-	defer conn.Close()
 	env := relayEnvironment(b, conn)
-	output, file := appending(b)
-	const stream = "input: %s\npipeline: {threads: 1, processors: %s}\noutput: %s\nlogger: {level: NONE}"
-	batches := fmt.Sprintf("{batched: {child: {file: {paths: [%q]}}, policy: {count: %d, period: 100ms}}}", input, relayGroup)
-	defer nativeStreamIn(b, env, fmt.Sprintf(stream, "{relay: {}}", uppercase, output))()
-	defer nativeStreamIn(b, env, fmt.Sprintf(stream, batches, "[{mutation: meta id = counter()}]", "{relay: {}}"))()
-	return awaitCount(b, linesIn(file), lines)
+	const writer = `input: {batched: {child: {file: {paths: [%q]}}, policy: {count: %d, period: 100ms}}}
+pipeline: {threads: 1, processors: [{mutation: meta id = counter()}]}
+output: {relay: {}}`
+	const quiet = "\nlogger: {level: NONE}"
+	endReader := nativeStreamIn(b, env, reader+quiet)
+	endWriter := nativeStreamIn(b, env, fmt.Sprintf(writer, file, relayGroup)+quiet)
+	return func() {
+		endWriter()
+		endReader()
+		conn.Close()
+		for _, server := range servers {
+			server.Kill()
+		}
+	}
 }
 
-// relayEnvironment creates the stream, and adds the input and the output "relay". The free module of Benthos has none for JetStream.
+// relayEnvironment creates the stream, and adds the inputs relay and relay_one, and the output relay. The free module of Benthos has none
+// for JetStream.
 func relayEnvironment(b *testing.B, conn *nats.Conn) *service.Environment {
 	js, err := jetstream.New(conn)
 	check(b, err)
@@ -73,6 +95,10 @@ func relayEnvironment(b *testing.B, conn *nats.Conn) *service.Environment {
 	env := service.NewEnvironment()
 	check(b, env.RegisterBatchInput("relay", service.NewConfigSpec(),
 		func(*service.ParsedConfig, *service.Resources) (service.BatchInput, error) { return r, nil }))
+	check(b, env.RegisterInput("relay_one", service.NewConfigSpec(),
+		func(*service.ParsedConfig, *service.Resources) (service.Input, error) {
+			return serialRelay{streamRelay: r, inFlight: make(chan struct{}, 1)}, nil
+		}))
 	check(b, env.RegisterBatchOutput("relay", service.NewConfigSpec(),
 		func(*service.ParsedConfig, *service.Resources) (service.BatchOutput, service.BatchPolicy, int, error) {
 			return r, service.BatchPolicy{}, 1, nil
@@ -126,5 +152,33 @@ func (r streamRelay) ReadBatch(ctx context.Context) (batch service.MessageBatch,
 			return last.Nak()
 		}
 		return last.Ack()
+	}, nil
+}
+
+// serialRelay reads the next record only when the servers have confirmed the acknowledgement of the previous one.
+type serialRelay struct {
+	streamRelay
+	inFlight chan struct{}
+}
+
+func (r serialRelay) Read(ctx context.Context) (*service.Message, service.AckFunc, error) {
+	var record jetstream.Msg
+	select {
+	case r.inFlight <- struct{}{}:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	select {
+	case record = <-r.ready:
+	case <-ctx.Done():
+		<-r.inFlight
+		return nil, nil, ctx.Err()
+	}
+	return service.NewMessage(record.Data()), func(ctx context.Context, err error) error {
+		defer func() { <-r.inFlight }()
+		if err != nil {
+			return record.Nak()
+		}
+		return record.DoubleAck(ctx)
 	}, nil
 }
