@@ -155,7 +155,7 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 	}
 	reported, index := []string{e.MessageID}, r.table.Position().Index+1
 	if taken {
-		reported = []string{cluster.NoteMark(e.MessageID, cluster.AdoptedNote), e.MessageID}
+		reported = []string{cluster.NoteMemo(e.MessageID, cluster.AdoptedNote), e.MessageID}
 	}
 	r.writeOwnLocked(g, func(outcomes []logentry.Outcome) {
 		if outcomes[len(outcomes)-1].Result == cluster.Committed {
@@ -220,7 +220,7 @@ func adoptedNote(log ledger.Log, e *cluster.Entry, received time.Time) cluster.O
 	if ends := log.Seals.Ends; len(ends) > 0 && ends[len(ends)-1].Term == e.Arrival.Term {
 		text = log.Position.Term.String()
 	}
-	return cluster.Op{Kind: cluster.OpReceived, MessageID: cluster.NoteMark(e.MessageID, cluster.AdoptedNote), Payload: []byte(text), Time: received}
+	return cluster.Op{Kind: cluster.OpReceived, MessageID: cluster.NoteMemo(e.MessageID, cluster.AdoptedNote), Payload: []byte(text), Time: received}
 }
 
 // reasonForgotten is the reason for holding a message whose term is too old to determine whether the message was finished.

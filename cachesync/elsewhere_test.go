@@ -448,7 +448,7 @@ func TestReturningNodeTakesThePlaceOfASilentOne(t *testing.T) {
 		<-tail
 		net.heal()
 		lead(t, b, 2)
-		commit(t, b, 2, transientMark(), cluster.Committed) // or the tail is not adopted
+		commit(t, b, 2, transientMemo(), cluster.Committed) // or the tail is not adopted
 		net.cut("b", "c")
 		large := received("large")
 		large.Payload = make([]byte, 2000)
@@ -458,7 +458,7 @@ func TestReturningNodeTakesThePlaceOfASilentOne(t *testing.T) {
 		time.Sleep(time.Minute)
 		select {
 		case o := <-put:
-			if got := ids(b.Table().Entries); o.result != cluster.Committed || !slices.Equal(got, []string{"large", "m", "tail", transientMark().MessageID}) {
+			if got := ids(b.Table().Entries); o.result != cluster.Committed || !slices.Equal(got, []string{"large", "m", "tail", transientMemo().MessageID}) {
 				t.Errorf("%+v, in flight are %v", o, got)
 			}
 		default:

@@ -11,7 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	reunionmark "github.com/understudy-ha/understudy/internal/cluster/reunion"
+	reunionmemo "github.com/understudy-ha/understudy/internal/cluster/reunion"
 )
 
 // arbitrating returns a network whose nodes set Config.Arbitrates, unless that is the broken rule.
@@ -193,7 +193,7 @@ func TestReunionIsReportedAfterAllEvidence(t *testing.T) {
 	for name, test := range map[string]struct {
 		// meanwhile runs while b is cut off from a and c, before it leads.
 		meanwhile func(t *testing.T, net *network, a, c *node)
-		// evidence is the end of the mark's payload, or empty without a mark.
+		// evidence is the end of the memo's payload, or empty without a memo.
 		evidence string
 	}{
 		"all return":                     {func(*testing.T, *network, *node, *node) {}, "1\n"},
@@ -202,7 +202,7 @@ func TestReunionIsReportedAfterAllEvidence(t *testing.T) {
 		"another master has led":         {func(t *testing.T, _ *network, _, c *node) { lead(t, c, 2) }, "2\n"},
 		"it has recorded a doubt": {func(t *testing.T, _ *network, _, c *node) {
 			lead(t, c, 2)
-			commit(t, c, 2, cluster.Op{Kind: cluster.OpStepped, MessageID: reunionmark.Doubt, Step: "written", Payload: []byte("lost")}, cluster.Committed)
+			commit(t, c, 2, cluster.Op{Kind: cluster.OpStepped, MessageID: reunionmemo.Doubt, Step: "written", Payload: []byte("lost")}, cluster.Committed)
 		}, "2\nlost"},
 		"it is missing": {func(t *testing.T, net *network, _, c *node) { lead(t, c, 2); net.kill(c) }, ""},
 		"two have led separately": {func(t *testing.T, net *network, a, c *node) {
@@ -217,7 +217,7 @@ func TestReunionIsReportedAfterAllEvidence(t *testing.T) {
 				defer net.stop()
 				a, b, c := net.admit("a"), net.admit("b"), net.admit("c")
 				lead(t, a, 1)
-				commit(t, a, 1, noteOp(reunionmark.Doubt, "none"), cluster.Committed)
+				commit(t, a, 1, noteOp(reunionmemo.Doubt, "none"), cluster.Committed)
 				net.cut("a", "b")
 				net.cut("b", "c")
 				commit(t, a, 1, noteOp("counter", "2"), cluster.Committed)
@@ -235,7 +235,7 @@ func TestReunionIsReportedAfterAllEvidence(t *testing.T) {
 				})
 				want := []string{"counter 2"}
 				if test.evidence != "" {
-					want = append(want, reunionmark.Mark+" 4:b\n"+test.evidence)
+					want = append(want, reunionmemo.Memo+" 4:b\n"+test.evidence)
 				}
 				if !slices.Equal(reported, want) {
 					t.Errorf("got %q, want %q", reported, want)

@@ -84,7 +84,7 @@ func (q *inquiry) evidence(known []string) (_ reunion.Evidence, isComplete bool)
 	return found, !slices.ContainsFunc(awaited, isMissing) && !slices.ContainsFunc(terms, isSeparate)
 }
 
-// noteReturnLocked records that this master has all that the standby had. With the last evidence it writes the mark for the host, which
+// noteReturnLocked records that this master has all that the standby had. With the last evidence it writes the memo for the host, which
 // receives it after the adopted entries.
 func (k *link) noteReturnLocked() {
 	r, g := k.r, k.masterState
@@ -101,14 +101,14 @@ func (k *link) noteReturnLocked() {
 		return
 	}
 	g.inquiry = nil
-	op := cluster.Op{Kind: cluster.OpReceived, MessageID: reunion.Mark, Payload: evidence.Payload()}
-	if _, exists := r.table.Entry(reunion.Mark); exists {
+	op := cluster.Op{Kind: cluster.OpReceived, MessageID: reunion.Memo, Payload: evidence.Payload()}
+	if _, exists := r.table.Entry(reunion.Memo); exists {
 		op.Kind, op.Step = cluster.OpStepped, "written"
 	}
 	index := r.table.Position().Index + 1
 	r.writeOwnLocked(g, func(outcomes []logentry.Outcome) {
 		if outcomes[0].Result == cluster.Committed {
-			r.notifyAdopted(g, index, reunion.Mark)
+			r.notifyAdopted(g, index, reunion.Memo)
 		}
 	}, op)
 	for _, other := range g.links {

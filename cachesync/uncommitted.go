@@ -78,7 +78,7 @@ func (r *Replicator) staysWithSourceLocked(g *masterState, o *offering, e *clust
 		return false
 	}
 	// A message that the other node has adopted itself was committed in an earlier term. Its note is offered before it.
-	wasAdopted := o.inFlight[cluster.NoteMark(e.MessageID, cluster.AdoptedNote)]
-	transient, _ := r.table.Entry(cluster.TransientMark + e.WorkflowID)
+	wasAdopted := o.inFlight[cluster.NoteMemo(e.MessageID, cluster.AdoptedNote)]
+	transient, _ := r.table.Entry(cluster.TransientMemo + e.WorkflowID)
 	return !wasAdopted && len(transient.Payload) == 0
 }

@@ -17,8 +17,8 @@ type willingQuorum struct{}
 
 func (willingQuorum) Record(context.Context, cachesync.Record) error { return nil }
 
-func transientMark() cluster.Op {
-	return cluster.Op{Kind: cluster.OpReceived, MessageID: cluster.TransientMark + "w", Payload: []byte("yes")}
+func transientMemo() cluster.Op {
+	return cluster.Op{Kind: cluster.OpReceived, MessageID: cluster.TransientMemo + "w", Payload: []byte("yes")}
 }
 
 // crashWithTail ends the term of a master with changes on its disk that no standby has.
@@ -34,7 +34,7 @@ func crashWithTail(net *network, master *node, number uint64, tail ...cluster.Op
 }
 
 func noteOf(p *node, id string) string {
-	return string(p.Payload(cluster.NoteMark(id, cluster.AdoptedNote)))
+	return string(p.Payload(cluster.NoteMemo(id, cluster.AdoptedNote)))
 }
 
 func TestUncommittedReceptions(t *testing.T) {
@@ -66,7 +66,7 @@ func TestUncommittedReceptions(t *testing.T) {
 				a, master, third := net.start("a"), net.start("b"), net.start("c")
 				lead(t, a, 1)
 				if c.transient {
-					commit(t, a, 1, transientMark(), cluster.Committed)
+					commit(t, a, 1, transientMemo(), cluster.Committed)
 				}
 				time.Sleep(time.Second)
 				crashWithTail(net, a, 1, received("tail"))
@@ -86,7 +86,7 @@ func TestUncommittedReceptions(t *testing.T) {
 					got = append(got, e.MessageID)
 				}
 				if c.note != "" {
-					want = []string{cluster.NoteMark("tail", cluster.AdoptedNote), "tail"}
+					want = []string{cluster.NoteMemo("tail", cluster.AdoptedNote), "tail"}
 				}
 				if !slices.Equal(got, want) || noteOf(master, "tail") != c.note || !a.State().InSync {
 					t.Errorf("adopted %q with the note %q, want %q with %q; the returning node has %+v", got, noteOf(master, "tail"), want, c.note, a.State())
@@ -133,7 +133,7 @@ func TestUncommittedAdoptionIsAdopted(t *testing.T) {
 		a, b := net.start("a"), net.start("b")
 		lead(t, a, 1)
 		time.Sleep(time.Second)
-		note := cluster.Op{Kind: cluster.OpReceived, MessageID: cluster.NoteMark("m", cluster.AdoptedNote), Payload: []byte("1:a")}
+		note := cluster.Op{Kind: cluster.OpReceived, MessageID: cluster.NoteMemo("m", cluster.AdoptedNote), Payload: []byte("1:a")}
 		crashWithTail(net, a, 1, note, received("m"), received("tail"))
 		lead(t, b, 2)
 		net.start("a")

@@ -162,7 +162,7 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 
 	a.builder.factory.UseMemory(r.memory)
 	for _, u := range a.units() {
-		if r.stopMarks.stopped[u.cfg.ID] || slices.Contains(with.Stopped, u.cfg.ID) {
+		if r.stopMemos.stopped[u.cfg.ID] || slices.Contains(with.Stopped, u.cfg.ID) {
 			u.state.Store(uint32(StateStopped))
 			a.logUnclosed(u.stop(ctx, r))
 			u.workflow.Log.Warn("the workflow stays stopped, as an operator has asked for when another node led")

@@ -199,7 +199,7 @@ func (u *unit) rehookLater(r *run, l *worker.Loop, staysOpen bool) {
 		return
 	}
 	defer unlock()
-	if u.loop.Load() != l || State(u.state.Load()) != StateClosed || r.stopMarks.stopped[u.cfg.ID] {
+	if u.loop.Load() != l || State(u.state.Load()) != StateClosed || r.stopMemos.stopped[u.cfg.ID] {
 		return
 	}
 	if err := u.rehookIdle(r.Receiving, r, staysOpen); err != nil && !errors.Is(err, ports.ErrStopping) {

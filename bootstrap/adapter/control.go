@@ -20,8 +20,8 @@ func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatu
 	return a.control(ctx, id, func(r *run, c *channel, units []*unit) error {
 		var errs []error
 		for _, u := range slices.Backward(units) {
-			// The mark comes first, so that the stop survives a takeover in between.
-			if err := r.stopMarks.mark(ctx, u.cfg.ID); err != nil {
+			// The memo comes first, so that the stop survives a takeover in between.
+			if err := r.stopMemos.add(ctx, u.cfg.ID); err != nil {
 				errs = append(errs, err)
 			}
 		}
@@ -55,7 +55,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 		var idle []*unit
 		keepsTrying := map[*unit]bool{}
 		for _, u := range units {
-			if err := r.stopMarks.unmark(ctx, u.cfg.ID); err != nil {
+			if err := r.stopMemos.remove(ctx, u.cfg.ID); err != nil {
 				errs = append(errs, err)
 			}
 			a.unlocked(func() { errs = append(errs, u.endOpening(r)) })

@@ -176,7 +176,7 @@ func (r *run) newCopy(o Original, c plannedCopy) (copied flow.Record, err error)
 
 // insertCopy commits a copy. Only a stop interrupts that. If a caller could, the mirror might keep an entry that no worker processes.
 //
-// The step of an entry is a change of its own. Without it the next master would give a correction to the start of the workflow, so a mark
+// The step of an entry is a change of its own. Without it the next master would give a correction to the start of the workflow, so a memo
 // makes that master discard an entry whose insertion was interrupted.
 func (r *run) insertCopy(e ports.Entry) error {
 	w, ctx := r.writer(), r.Receiving
@@ -186,15 +186,15 @@ func (r *run) insertCopy(e ports.Entry) error {
 	}
 	interrupted := e
 	interrupted.Reason = record.Failure{Step: e.Step, Text: "the insertion of a copy was interrupted"}.String()
-	mark := record.InsertionMark(&interrupted)
-	if _, err := w.Insert(ctx, mark, false); err != nil {
+	memo := record.InsertionMemo(&interrupted)
+	if _, err := w.Insert(ctx, memo, false); err != nil {
 		return err
 	}
 	_, err := w.Insert(ctx, e, false)
 	if err != nil && !errors.Is(err, ports.ErrRefused) {
 		return err
 	}
-	return errors.Join(err, w.Release(ctx, mark.MessageID))
+	return errors.Join(err, w.Release(ctx, memo.MessageID))
 }
 
 // isCorrected reports whether an operator has edited the content or the metadata of a stored message.

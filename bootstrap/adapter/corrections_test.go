@@ -95,13 +95,13 @@ func TestCorrectionWithAnEarlierTime(t *testing.T) {
 
 // A node that led alone returns with a failed message and its correction. They may be taken up together or one after the other.
 func TestCorrectionOfAReturningNode(t *testing.T) {
-	mark := ports.Entry{Entry: cluster.Entry{
+	memo := ports.Entry{Entry: cluster.Entry{
 		MessageID: ports.CorrectionPrefix + "m", State: cluster.EntryReceived, Payload: append([]byte(`{"edited":1}`+"\n"), encode("corrected")...),
 	}}
 	for name, calls := range map[string][][]ports.Entry{
-		"together":       {{failedEntry("m", "wrong"), mark}},
-		"the mark later": {{failedEntry("m", "wrong")}, {mark}},
-		"during a retry": {{entry("m", cluster.EntryReceived, "", "wrong"), mark}},
+		"together":       {{failedEntry("m", "wrong"), memo}},
+		"the memo later": {{failedEntry("m", "wrong")}, {memo}},
+		"during a retry": {{entry("m", cluster.EntryReceived, "", "wrong"), memo}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
@@ -122,7 +122,7 @@ func TestCorrectionOfAReturningNode(t *testing.T) {
 				}
 				synctest.Wait()
 				stop(t, a)
-				if _, stays := w.entries[mark.MessageID]; stays || !w.has("produce files/w/producer corrected as m") {
+				if _, stays := w.entries[memo.MessageID]; stays || !w.has("produce files/w/producer corrected as m") {
 					t.Error(w.calls())
 				}
 			})

@@ -40,11 +40,11 @@ func (r *run) inheritCounters(ctx context.Context, entries []ports.Entry) error 
 	r.Counters.Use(func(b *counters.Book) {
 		for i := range entries {
 			switch e := &entries[i]; {
-			case e.MessageID == reunion.Mark:
+			case e.MessageID == reunion.Memo:
 				start.Completed = reunion.In(&e.Entry)
 			case r.isForeignDoubt(e):
 				start.Doubt = ""
-			case !strings.HasPrefix(e.MessageID, counters.MarkPrefix):
+			case !strings.HasPrefix(e.MessageID, counters.MemoPrefix):
 			case e.Arrival.Term.String() == r.Gate.Term(): // a second master has returned during the takeover
 				adopted = append(adopted, *e)
 			default:
@@ -91,7 +91,7 @@ func (r *run) recordDoubt(ctx context.Context, doubt string) error {
 // adoptCounters takes the entries of returning nodes. The counters continue if the mirror has become complete with them.
 func (r *run) adoptCounters(ctx context.Context, entries []ports.Entry) error {
 	r.mergeCounters(entries)
-	i := slices.IndexFunc(entries, func(e ports.Entry) bool { return e.MessageID == reunion.Mark })
+	i := slices.IndexFunc(entries, func(e ports.Entry) bool { return e.MessageID == reunion.Memo })
 	if i < 0 || r.memory == nil {
 		return nil
 	}

@@ -103,8 +103,8 @@ func (r *run) withWaiting(id string, status flow.Status, do func(inflight.Waitin
 
 // holdLeftovers keeps, for an operator, the messages that a removed workflow has left unfinished.
 func (r *run) holdLeftovers(ctx context.Context, workflow string) {
-	if err := r.stopMarks.unmark(ctx, workflow); err != nil {
-		r.Log.Warn("a mark of a removed workflow stays in the mirror", "workflow", workflow, "error", err)
+	if err := r.stopMemos.remove(ctx, workflow); err != nil {
+		r.Log.Warn("a memo of a removed workflow stays in the mirror", "workflow", workflow, "error", err)
 	}
 	for _, status := range []flow.Status{flow.Leftover, flow.Undecided, flow.Awaited} {
 		for _, id := range r.Table.Pending(workflow, status) {

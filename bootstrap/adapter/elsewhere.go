@@ -29,7 +29,7 @@ func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []stri
 		return Concluded{}, ErrNotRunning
 	}
 	with := DropOrder{Force: true, Mirrored: true, FinishedBy: node}
-	out, orders := Concluded{Pending: slices.DeleteFunc(slices.Clone(ids), ports.IsMark)}, map[string]*inflight.Drop{}
+	out, orders := Concluded{Pending: slices.DeleteFunc(slices.Clone(ids), ports.IsMemo)}, map[string]*inflight.Drop{}
 	// All orders come first, so that no worker begins with one message while the drop of another is awaited.
 	for _, id := range out.Pending {
 		orders[id], _ = r.Table.OrderDrop(id, &inflight.Drop{DropOrder: with})

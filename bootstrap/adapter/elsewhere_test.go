@@ -31,8 +31,8 @@ func TestFinishedElsewhere(t *testing.T) {
 			entry("working", cluster.EntryProducing, "", "1"), entry("queued", cluster.EntryReceived, "", "2"), entry("other", cluster.EntryReceived, "", "3"))
 		<-stile.arrived
 		synctest.Wait()
-		mark := "understudy/stopped/w"
-		got, err := a.FinishedElsewhere(t.Context(), "b", []string{"queued", "working", "held", "failed", "lost", "gone", mark})
+		memo := "understudy/stopped/w"
+		got, err := a.FinishedElsewhere(t.Context(), "b", []string{"queued", "working", "held", "failed", "lost", "gone", memo})
 		if err != nil {
 			t.Error(err)
 		}
@@ -52,7 +52,7 @@ func TestFinishedElsewhere(t *testing.T) {
 				t.Error(call)
 			}
 		}
-		if s := a.Status().Workflows[0]; s.Held != 0 || s.Stored != 0 || len(w.failed.items) != 0 || w.done[mark] {
+		if s := a.Status().Workflows[0]; s.Held != 0 || s.Stored != 0 || len(w.failed.items) != 0 || w.done[memo] {
 			t.Errorf("%+v, %v", s, w.failed.items)
 		}
 		if log := w.logged(); strings.Count(log, "another node had finished it independently") != 5 || !strings.Contains(log, "finished-by=b") {

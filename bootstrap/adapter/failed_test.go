@@ -340,7 +340,7 @@ func TestTakeoverOfFailedMessages(t *testing.T) {
 	mine := ports.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), ErrorStep: "same", Error: "no", Attempts: 3}
 	half := mine
 	half.Step = "up"
-	const mark, unmark = "mirror received " + ports.TrialPrefix + "a", "mirror released " + ports.TrialPrefix + "a"
+	const written, removed = "mirror received " + ports.TrialPrefix + "a", "mirror released " + ports.TrialPrefix + "a"
 	tests := map[string]struct {
 		inFlight []ports.Entry
 		mine     *ports.Failed
@@ -372,10 +372,10 @@ func TestTakeoverOfFailedMessages(t *testing.T) {
 				"store remove a",
 			},
 		},
-		"of this node, finished by another":    {mine: &mine, done: true, want: []string{mark, "mirror received a", unmark, "store remove a"}},
-		"of this node, the mirror has lost it": {mine: &mine, want: []string{mark, "mirror received a", "mirror held a", unmark}, stored: 1, attempts: 3, messages: 1},
+		"of this node, finished by another":    {mine: &mine, done: true, want: []string{written, "mirror received a", removed, "store remove a"}},
+		"of this node, the mirror has lost it": {mine: &mine, want: []string{written, "mirror received a", "mirror held a", removed}, stored: 1, attempts: 3, messages: 1},
 		"of this node, half way": {
-			mine: &half, want: []string{mark, "mirror received a", "mirror stepped a up unchanged wait", "mirror held a", unmark}, stored: 1, attempts: 3, messages: 1,
+			mine: &half, want: []string{written, "mirror received a", "mirror stepped a up unchanged wait", "mirror held a", removed}, stored: 1, attempts: 3, messages: 1,
 		},
 	}
 	for name, test := range tests {

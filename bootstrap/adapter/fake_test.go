@@ -187,11 +187,11 @@ type changer interface {
 type singly struct{ changer }
 
 func (m singly) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
-	if strings.HasPrefix(ops[0].MessageID, cluster.TransientMark) { // only the real mirror reads it; see test/e2e/returning
+	if strings.HasPrefix(ops[0].MessageID, cluster.TransientMemo) { // only the real mirror reads it; see test/e2e/returning
 		return func(context.Context) []ports.CommitResult { return make([]ports.CommitResult, len(ops)) }
 	}
 	results := slices.Repeat([]ports.CommitResult{{Err: errors.New("one message at a time")}}, len(ops))
-	if id := ops[0].MessageID; id == ops[len(ops)-1].MessageID || ports.IsMark(id) {
+	if id := ops[0].MessageID; id == ops[len(ops)-1].MessageID || ports.IsMemo(id) {
 		for i := range ops {
 			results[i] = apply(ctx, m, m.Receive, ops[i:])
 		}

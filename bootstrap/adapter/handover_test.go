@@ -33,7 +33,7 @@ func TestMessageLeavesBetweenItsParts(t *testing.T) {
 				a := w.build(t, text)
 				run := ports.Run{Gate: w, Mirror: mirror{w}, Shared: func() bool { return !test.alone }}
 				if test.refused {
-					run.Mirror = withoutMarks{run.Mirror}
+					run.Mirror = withoutMemos{run.Mirror}
 				}
 				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
 					t.Fatal(err)
@@ -82,12 +82,12 @@ func TestPartsOfThePreviousMasterAreNoProgress(t *testing.T) {
 	})
 }
 
-// withoutMarks is a mirror that refuses marks, and so the notes of messages.
-type withoutMarks struct{ ports.Mirror }
+// withoutMemos is a mirror that refuses memos, and so the notes of messages.
+type withoutMemos struct{ ports.Mirror }
 
-func (m withoutMarks) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+func (m withoutMemos) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
 	for _, op := range ops {
-		if ports.IsMark(op.MessageID) {
+		if ports.IsMemo(op.MessageID) {
 			refusals := slices.Repeat([]ports.CommitResult{{Err: ports.ErrRefused}}, len(ops))
 			return func(context.Context) []ports.CommitResult { return refusals }
 		}

@@ -300,7 +300,7 @@ func (k *keeper) sync(ctx context.Context, w *inflight.Waiting) (ports.Failed, e
 		return f, nil
 	}
 	edit.Payload = f.Payload
-	refused, err := k.writer().Mark(ctx, ports.CorrectionPrefix+id, edit.String())
+	refused, err := k.writer().WriteMemo(ctx, ports.CorrectionPrefix+id, edit.String())
 	if err != nil {
 		return f, err
 	}

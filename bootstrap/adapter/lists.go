@@ -26,11 +26,11 @@ func (b *builder) addChanges(w *worker.Workflow) baseline.Identity {
 	return b.factory.Inspect(w.Config.Consumer).List
 }
 
-// inheritLists passes on the marks with which the term has begun. If the mirror is incomplete, it makes all their keys unsure.
+// inheritLists passes on the memos with which the term has begun. If the mirror is incomplete, it makes all their keys unsure.
 func (r *run) inheritLists(ctx context.Context, entries []ports.Entry) error {
 	doubted := map[string]bool{}
 	for i := range entries {
-		doubt, isPiece := lists.DoubtMark(entries[i].MessageID)
+		doubt, isPiece := lists.DoubtMemo(entries[i].MessageID)
 		if !isPiece || r.Lists == nil {
 			continue
 		}
@@ -38,7 +38,7 @@ func (r *run) inheritLists(ctx context.Context, entries []ports.Entry) error {
 		if r.Incomplete && !doubted[doubt] {
 			doubted[doubt] = true
 			r.Lists.Inherit(doubt, nil)
-			if _, err := r.writer().Write(ctx, ports.NewMark(doubt, "")); err != nil {
+			if _, err := r.writer().Write(ctx, ports.NewMemo(doubt, "")); err != nil {
 				return err
 			}
 		}
@@ -46,7 +46,7 @@ func (r *run) inheritLists(ctx context.Context, entries []ports.Entry) error {
 	return nil
 }
 
-// adoptLists passes on the marks of a returning master, and returns its entries without the changes that only it had. Those could replace
+// adoptLists passes on the memos of a returning master, and returns its entries without the changes that only it had. Those could replace
 // newer values. Their keys are unsure, or have been sent again since.
 func (r *run) adoptLists(ctx context.Context, entries []ports.Entry) (rest []ports.Entry, _ error) {
 	for _, e := range entries {

@@ -29,20 +29,20 @@ func TestMemory(t *testing.T) {
 		_, err := a.StopWorkflows(within(t, time.Minute), "w")
 		_, err2 := a.StartWorkflows(within(t, time.Minute), "w")
 		old := []ports.Entry{
-			entry("understudy//memory/here", cluster.EntryReceived, "", ""), entry(ports.SurvivedMark, cluster.EntryReceived, "", ""),
+			entry("understudy//memory/here", cluster.EntryReceived, "", ""), entry(ports.SurvivedMemo, cluster.EntryReceived, "", ""),
 		}
 		if err := errors.Join(err, err2, a.TakeUp(t.Context(), old), memory.Remember(t.Context(), "here", "three")); err != nil {
 			t.Error(err)
 		}
 		stop(t, a)
-		if w.number("mirror released "+ports.SurvivedMark) > 0 {
+		if w.number("mirror released "+ports.SurvivedMemo) > 0 {
 			t.Error("it is forgotten who has survived the messages")
 		}
 		if err := memory.Remember(t.Context(), "here", "four"); err == nil {
 			t.Error("it was remembered after the end")
 		}
 		left := w.inMirror()
-		if len(left) != 1 || left[0].WorkflowID != "" || !ports.IsMark(left[0].MessageID) {
+		if len(left) != 1 || left[0].WorkflowID != "" || !ports.IsMemo(left[0].MessageID) {
 			t.Errorf("%+v", left)
 		}
 		stop(t, w.start(t, workflowText(), left...))

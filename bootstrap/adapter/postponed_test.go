@@ -282,10 +282,10 @@ func TestHealthDoesNotCountAPostponedMessageInTheBacklog(t *testing.T) {
 		w.plan("upsert b1", component.Content(errors.New("refused")))
 		a := w.startUpserting(t, upserting)
 		w.deliver("a1", "b1")
-		var marks, failed []ports.Entry
+		var memos, failed []ports.Entry
 		for _, e := range w.leave(t, a) {
-			if ports.IsMark(e.MessageID) {
-				marks = append(marks, e)
+			if ports.IsMemo(e.MessageID) {
+				memos = append(memos, e)
 			} else {
 				failed = append(failed, e)
 			}
@@ -298,7 +298,7 @@ func TestHealthDoesNotCountAPostponedMessageInTheBacklog(t *testing.T) {
 		next := newWorld()
 		next.prepareUpserting()
 		maps.Copy(next.entries, w.entries)
-		b := next.startRun(t, ports.Run{InFlight: marks, Backlog: backlog})
+		b := next.startRun(t, ports.Run{InFlight: memos, Backlog: backlog})
 		for _, pause := range []time.Duration{0, 2 * time.Second, time.Minute} {
 			sleepAndSettle(pause)
 			if got := adapter.Measure(b, nil)[0].Failed; got != 1 {

@@ -275,10 +275,10 @@ func (c *Reconciler) Mirrored(ctx context.Context, id string) (ports.Failed, err
 	if !held.HasFailed() {
 		return ports.Failed{}, ports.ErrTryLater
 	}
-	mark, err := c.Replica.Entry(ctx, ports.CorrectionPrefix+id)
-	if mark != nil {
+	memo, err := c.Replica.Entry(ctx, ports.CorrectionPrefix+id)
+	if memo != nil {
 		var edit record.Correction
-		edit, err = record.ParseCorrection(mark.Payload)
+		edit, err = record.ParseCorrection(memo.Payload)
 		held.Correct(edit)
 	}
 	return held.Failed(), err

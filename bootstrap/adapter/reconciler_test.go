@@ -23,7 +23,7 @@ func (m distantMirror) Hold(ctx context.Context, id, reason string) error {
 	return m.mirror.Hold(ctx, id, reason)
 }
 
-// The messages that only the store has share their round trips, and none is in the mirror without its hold or its mark meanwhile.
+// The messages that only the store has share their round trips, and none is in the mirror without its hold or its memo meanwhile.
 func TestRefillOfTheMirror(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		const messages = 200
@@ -46,7 +46,7 @@ func TestRefillOfTheMirror(t *testing.T) {
 			w.mu.Lock()
 			for id, e := range w.entries {
 				whole := e.State == cluster.EntryHeld && e.Step == w.failed.items[id].Step
-				if !whole && !ports.IsMark(id) && !record.IsHalfInserted(&e, string(w.entries[ports.TrialPrefix+id].Payload)) {
+				if !whole && !ports.IsMemo(id) && !record.IsHalfInserted(&e, string(w.entries[ports.TrialPrefix+id].Payload)) {
 					t.Errorf("a takeover would find %+v", e)
 				}
 			}

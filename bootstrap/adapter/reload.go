@@ -288,7 +288,7 @@ func (n *reloadPlan) apply(ctx context.Context, retirement *retirement) (faults 
 	defer cancel()
 	for _, u := range n.built { // before they are visible: other nodes follow the state of a workflow with nodes: all
 		// A workflow that is added may have been stopped too: before the reload that is rolled back, or under a master whose file has it.
-		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMarks.stopped[u.cfg.ID]) {
+		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMemos.stopped[u.cfg.ID]) {
 			stopped[u.cfg.ID] = true
 			u.state.Store(uint32(StateStopped))
 		}

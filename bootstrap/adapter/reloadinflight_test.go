@@ -51,8 +51,8 @@ func takeOverSplitMessage(t *testing.T, services, step, content string) {
 	t.Helper()
 	stored := entry("m!2.2", cluster.EntryHeld, "first", "bad")
 	stored.Reason = "failed: check: no good"
-	mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + "m!2.2", State: cluster.EntryReceived, Payload: []byte("check")}}
-	for name, part := range map[string]ports.Entry{"stored part": stored, "finished part": mark} {
+	memo := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + "m!2.2", State: cluster.EntryReceived, Payload: []byte("check")}}
+	for name, part := range map[string]ports.Entry{"stored part": stored, "finished part": memo} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed = newFailedStore(w)

@@ -78,7 +78,7 @@ func (r *run) checkTags(ctx context.Context, w *workflow) error {
 }
 
 func rulePath(w *workflow) string {
-	return strings.TrimPrefix(idtag.RuleMark, ports.MemoryPrefix) + w.Config.ID
+	return strings.TrimPrefix(idtag.RuleMemo, ports.MemoryPrefix) + w.Config.ID
 }
 
 // recordRule passes the setting remember on to the ids that the mirror already has.
@@ -92,7 +92,7 @@ func (r *run) recordRule(ctx context.Context, w *workflow) error {
 
 // recordReserve asks a mirror of limited size to keep a reserve for each workflow.
 func (r *run) recordReserve(ctx context.Context) error {
-	path, text := strings.TrimPrefix(reserve.Mark, ports.MemoryPrefix), "yes"
+	path, text := strings.TrimPrefix(reserve.Memo, ports.MemoryPrefix), "yes"
 	if !r.adapter.options.LimitedMirror || r.memory == nil || r.memory.Recall(path) == text {
 		return nil
 	}

@@ -72,7 +72,7 @@ func (u *unit) stopFailed(r *run, cause error) (pause time.Duration, again bool)
 	switch {
 	case r.Receiving.Err() != nil:
 		return 0, false
-	case u.loop.Load() == nil && r.stopMarks.stopped[u.cfg.ID]: // it was stuck when an operator stopped it
+	case u.loop.Load() == nil && r.stopMemos.stopped[u.cfg.ID]: // it was stuck when an operator stopped it
 		u.state.Store(uint32(StateStopped))
 		return 0, false
 	case u.loop.Load() != nil:

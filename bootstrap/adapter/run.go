@@ -25,7 +25,7 @@ type run struct {
 	memory  *ports.Memory
 	queues  *queues.Set
 
-	stopMarks stopMarks
+	stopMemos stopMemos
 	catchUp   catchUp
 	// inOrder is described in opening.go.
 	inOrder bool
@@ -37,10 +37,10 @@ type run struct {
 
 func newRun(a *Adapter, with ports.Run) *run {
 	r := &run{adapter: a, inOrder: !a.options.Independent, started: make(chan struct{})}
-	r.stopMarks = stopMarks{run: r, stopped: map[string]bool{}}
+	r.stopMemos = stopMemos{run: r, stopped: map[string]bool{}}
 	for i := range with.InFlight { // also for a workflow that this file lacks: that of the next master may have it
-		if workflow, is := ports.StopMark(with.InFlight[i].MessageID); is {
-			r.stopMarks.stopped[workflow] = true
+		if workflow, is := ports.StopMemo(with.InFlight[i].MessageID); is {
+			r.stopMemos.stopped[workflow] = true
 		}
 	}
 	options := worker.Options{
@@ -61,7 +61,7 @@ func newRun(a *Adapter, with ports.Run) *run {
 	if !with.Unmirrored {
 		r.Lists = lists.New(listEngine{r})
 		r.memory = ports.NewMemory(with.InFlight, func(ctx context.Context, id, text string) error {
-			refused, err := r.writer().Mark(ctx, id, text)
+			refused, err := r.writer().WriteMemo(ctx, id, text)
 			return cmp.Or(err, refused)
 		})
 	}

@@ -83,8 +83,8 @@ func TestGivenUpPartsAfterTakeover(t *testing.T) {
 	}
 }
 
-// A part that is with an on-error is done at once. Its mark comes first, because the next master has to leave the part out of the message.
-func TestMarkReplacesADivertedPart(t *testing.T) {
+// A part that is with an on-error is done at once. Its memo comes first, because the next master has to leave the part out of the message.
+func TestMemoReplacesADivertedPart(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.factory.services = map[string]serviceFunc{"ask": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			if i := slices.Index(b.texts(), "b"); i >= 0 {

@@ -106,7 +106,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 
 // recordTransient lets the mirror of a later master adopt even the uncommitted receptions of a workflow whose source may lose them.
 func (r *run) recordTransient(ctx context.Context, w *workflow) error {
-	path, text := strings.TrimPrefix(cluster.TransientMark, ports.MemoryPrefix)+w.Config.ID, ""
+	path, text := strings.TrimPrefix(cluster.TransientMemo, ports.MemoryPrefix)+w.Config.ID, ""
 	if w.Policy.Source.Transient && !w.Policy.Source.OffersLatest {
 		text = "yes"
 	}
@@ -129,33 +129,33 @@ type takeover struct {
 	onTrial map[string]string
 	// sinceProgress is the result of record.TakeoversSinceProgress.
 	sinceProgress map[string]int
-	// releases remove the marks of messages that are not among the entries.
+	// releases remove the memos of messages that are not among the entries.
 	releases []func()
 	// heads are the records that are first in their lines of order-by, unless the backlog has an earlier message.
 	heads []string
 }
 
-// deferBacklog prepares the takeover of the backlog, and returns the entries that are not marks of its messages.
+// deferBacklog prepares the takeover of the backlog, and returns the entries that are not memos of its messages.
 func (t *takeover) deferBacklog(entries []ports.Entry) (rest []ports.Entry) {
-	var marks []ports.Entry
+	var memos []ports.Entry
 	t.Table.Defer(t.Backlog.Families, t.Backlog.Counts, func(table *inflight.Table) {
 		loaded, err := t.Backlog.Load(t.Work)
 		if loaded = t.queues.Inherit(loaded); err == nil && t.Backlog.Members == nil {
 			t.queues.Load()
 		}
-		if t.table = table; err != nil || t.inherit(t.Work, append(loaded, marks...)) != nil {
+		if t.table = table; err != nil || t.inherit(t.Work, append(loaded, memos...)) != nil {
 			t.Cancel(ports.ErrGateShut) // before any worker continues with an incomplete table
 		}
 	})
 	for _, e := range entries {
-		if m := record.ParseMark(e.MessageID); (m.Prefix == ports.SplitPrefix || m.Prefix == ports.NotePrefix) && t.Table.IsDeferred(m.MessageID) {
-			marks = append(marks, e)
+		if m := record.ParseMemo(e.MessageID); (m.Prefix == ports.SplitPrefix || m.Prefix == ports.NotePrefix) && t.Table.IsDeferred(m.MessageID) {
+			memos = append(memos, e)
 		} else {
 			rest = append(rest, e)
 		}
 	}
-	for _, e := range marks {
-		if record.ParseMark(e.MessageID).Key == record.PostponedNote {
+	for _, e := range memos {
+		if record.ParseMemo(e.MessageID).Key == record.PostponedNote {
 			t.Table.ExpectPostponed(string(e.Payload))
 		}
 	}
@@ -168,9 +168,9 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 	for i := range entries {
 		byID[entries[i].MessageID] = &entries[i]
 	}
-	t.readMarks(ctx, entries, byID)
+	t.readMemos(ctx, entries, byID)
 	for _, e := range entries {
-		if ports.IsMark(e.MessageID) {
+		if ports.IsMemo(e.MessageID) {
 			continue
 		}
 		if takeovers, found := t.sinceProgress[e.MessageID]; found {
@@ -213,34 +213,34 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 	return errors.Join(faults...)
 }
 
-func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID map[string]*ports.Entry) {
+func (t *takeover) readMemos(ctx context.Context, entries []ports.Entry, byID map[string]*ports.Entry) {
 	t.onTrial = map[string]string{}
 	t.sinceProgress = record.TakeoversSinceProgress(entries)
 	if finished := t.InheritNotes(entries); t.claims == nil { // otherwise the messages may be those of this term
 		t.ForgetNotes(slices.Sorted(maps.Keys(finished))...)
 	}
 	for _, e := range entries {
-		mark := record.ParseMark(e.MessageID)
-		switch id := mark.MessageID; {
-		case mark.Key == record.PostponedNote && t.mayLackWrites():
+		memo := record.ParseMemo(e.MessageID)
+		switch id := memo.MessageID; {
+		case memo.Key == record.PostponedNote && t.mayLackWrites():
 			t.EndPostponement(id)
-		case mark.Prefix == ports.TrialPrefix:
+		case memo.Prefix == ports.TrialPrefix:
 			t.onTrial[id] = string(e.Payload)
-		case mark.Prefix == ports.CorrectionPrefix:
+		case memo.Prefix == ports.CorrectionPrefix:
 			if edit, err := record.ParseCorrection(e.Payload); err != nil {
 				t.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
 			} else if edit.Edited > t.keeper.get(id).Edited {
 				t.keeper.note(id, func(m *kept) { m.Correction = edit })
 			}
-		case mark.Prefix == ports.SplitPrefix: // the part has ended before its parent
+		case memo.Prefix == ports.SplitPrefix: // the part has ended before its parent
 			if part, _ := record.ParsePartID(id); byID[part.Parent] != nil || t.claims != nil || t.IsReturned(part.Parent) {
 				t.table.AddPart(id, record.ParseFailedStep(string(e.Payload)))
-				t.table.AddSplitMark(id)
+				t.table.AddSplitMemo(id)
 			} else {
-				t.releases = append(t.releases, func() { t.ReleaseSplitMark(id) })
+				t.releases = append(t.releases, func() { t.ReleaseSplitMemo(id) })
 			}
 		case t.claims != nil:
-			t.stopMarks.takeUp(ctx, e.MessageID)
+			t.stopMemos.takeUp(ctx, e.MessageID)
 		}
 	}
 }

@@ -192,7 +192,7 @@ func checkAccount(t *testing.T, cutOff bool, a *adapter.Adapter, w *world) {
 func (w *world) checkEnds(t *testing.T, text string, found map[string][]end) {
 	t.Helper()
 	for id, e := range w.entries {
-		if ports.IsMark(id) {
+		if ports.IsMemo(id) {
 			continue
 		}
 		batches, err := codec{}.Unmarshal(e.Payload)

@@ -201,7 +201,7 @@ func TestStopMirrorsTransientMessagesInOrder(t *testing.T) {
 				if err := a.Close(within(t, limit)); err != nil {
 					t.Error(err)
 				}
-				if got, want := w.sequence("mirror received"), cluster.TransientMark+"w "+input+" drained"; got != want {
+				if got, want := w.sequence("mirror received"), cluster.TransientMemo+"w "+input+" drained"; got != want {
 					t.Errorf("%s, stop within %s: the mirror received %q, want %q", window, limit, got, want)
 				}
 			})

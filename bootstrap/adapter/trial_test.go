@@ -97,27 +97,27 @@ func TestTrial(t *testing.T) {
 func TestConfirmedPartsAreProgress(t *testing.T) {
 	page := func(number, takeovers int, text string) ports.Entry {
 		e := ports.Entry{Takeovers: takeovers}
-		e.MessageID, e.Payload = record.NoteMark("a", record.ProgressNote(number)), []byte(text)
+		e.MessageID, e.Payload = record.NoteMemo("a", record.ProgressNote(number)), []byte(text)
 		return e
 	}
 	trial := ports.Entry{Takeovers: 1}
 	trial.MessageID, trial.Payload = ports.TrialPrefix+"a", []byte("it may be what ends them")
 	first, further, rewritten := page(1, 3, "a1 b1\n"), page(2, 1, "a2 b2\n"), page(2, 1, "a1 b2\n")
 	tests := map[string]struct {
-		marks            []ports.Entry
+		memos            []ports.Entry
 		tried, delivered bool
 	}{
-		"a further part":            {marks: []ports.Entry{first, further}, delivered: true},
-		"no further part":           {marks: []ports.Entry{first}, tried: true, delivered: true},
-		"a part with other content": {marks: []ports.Entry{first, rewritten}, tried: true, delivered: true},
-		"a trial with progress":     {marks: []ports.Entry{first, further, trial}, tried: true, delivered: true},
-		"a trial without progress":  {marks: []ports.Entry{first, rewritten, trial}},
+		"a further part":            {memos: []ports.Entry{first, further}, delivered: true},
+		"no further part":           {memos: []ports.Entry{first}, tried: true, delivered: true},
+		"a part with other content": {memos: []ports.Entry{first, rewritten}, tried: true, delivered: true},
+		"a trial with progress":     {memos: []ports.Entry{first, further, trial}, tried: true, delivered: true},
+		"a trial without progress":  {memos: []ports.Entry{first, rewritten, trial}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.shared = true
-				entries := append(slices.Clone(test.marks), taken(3, "a", cluster.EntryProducing, "same"))
+				entries := append(slices.Clone(test.memos), taken(3, "a", cluster.EntryProducing, "same"))
 				a := w.start(t, workflowText("services: [{id: same, do: x}]"), entries...)
 				time.Sleep(time.Minute)
 				events := w.calls()
@@ -137,7 +137,7 @@ func TestPoisonMessage(t *testing.T) {
 		// takeovers is how many masters have had the messages before.
 		takeovers, lives int
 	}{
-		"from the first": {lives: 3}, // the first takeover, the trial, and the one that finds the mark
+		"from the first": {lives: 3}, // the first takeover, the trial, and the one that finds the memo
 		// It survives the first service, and ends the node in the second, while the trial of the others goes on.
 		"all are suspects": {takeovers: 1, lives: 2},
 	}
@@ -201,8 +201,8 @@ func findPoison(t *testing.T, takeovers, want int) {
 func TestPartitionDuringATrialHoldsNoBystander(t *testing.T) {
 	for takeovers, held := range map[int]bool{1: false, 3: true} {
 		scenario(t, func(t *testing.T, w *world) {
-			mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.TrialPrefix + "a", Payload: []byte("it may be what ends them")}}
-			run := ports.Run{Gate: w, Mirror: mirror{w}, FellSilent: true, InFlight: []ports.Entry{taken(takeovers, "a", cluster.EntryReceived, ""), mark}}
+			memo := ports.Entry{Entry: cluster.Entry{MessageID: ports.TrialPrefix + "a", Payload: []byte("it may be what ends them")}}
+			run := ports.Run{Gate: w, Mirror: mirror{w}, FellSilent: true, InFlight: []ports.Entry{taken(takeovers, "a", cluster.EntryReceived, ""), memo}}
 			for _, e := range run.InFlight {
 				w.entries[e.MessageID] = e
 			}
@@ -266,7 +266,7 @@ func TestTrialAwaitsAConnection(t *testing.T) {
 		a := w.start(t, workflowText("pool: 3"), taken(2, "a", cluster.EntryReceived, ""), taken(2, "b", cluster.EntryReceived, ""))
 		time.Sleep(19 * time.Second)
 		synctest.Wait()
-		if left := w.inMirror(); len(left) != 2 { // and no mark of a trial
+		if left := w.inMirror(); len(left) != 2 { // and no memo of a trial
 			t.Errorf("%+v", left)
 		}
 		time.Sleep(2 * time.Second)
@@ -368,7 +368,7 @@ func TestStopDuringTrial(t *testing.T) {
 				}
 				left := 0
 				for id, e := range w.entries {
-					if left++; e.State != cluster.EntryReceived || ports.IsMark(id) {
+					if left++; e.State != cluster.EntryReceived || ports.IsMemo(id) {
 						t.Errorf("%s: %+v", id, e)
 					}
 				}
@@ -380,13 +380,13 @@ func TestStopDuringTrial(t *testing.T) {
 	}
 }
 
-// A mark that a returning node has says nothing: that one lives.
+// A memo that a returning node has says nothing: that one lives.
 func TestTrialOfAReturningNode(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		mark := entry("understudy//trial/a", cluster.EntryReceived, "", "")
+		memo := entry("understudy//trial/a", cluster.EntryReceived, "", "")
 		a := w.start(t, workflowText())
-		w.entries[mark.MessageID] = mark
-		if err := a.TakeUp(t.Context(), []ports.Entry{mark}); err != nil {
+		w.entries[memo.MessageID] = memo
+		if err := a.TakeUp(t.Context(), []ports.Entry{memo}); err != nil {
 			t.Error(err)
 		}
 		w.expect(t, survived)
@@ -401,12 +401,12 @@ func TestConvictedAfterAFailure(t *testing.T) {
 		if err := w.failed.Put(t.Context(), ports.Failed{MessageID: "a", Workflow: "w", ErrorStep: "producer", Error: "long ago"}); err != nil {
 			t.Fatal(err)
 		}
-		mark := entry("understudy//trial/a", cluster.EntryReceived, "", "")
-		mark.Payload = []byte("step producer: it may be what ends them")
-		a := w.start(t, workflowText(), entry("a", cluster.EntryProducing, "", "a"), mark)
+		memo := entry("understudy//trial/a", cluster.EntryReceived, "", "")
+		memo.Payload = []byte("step producer: it may be what ends them")
+		a := w.start(t, workflowText(), entry("a", cluster.EntryProducing, "", "a"), memo)
 		time.Sleep(time.Minute)
 		list, err := a.FailedMessages(t.Context())
-		if err != nil || len(list) != 1 || !list[0].Held || list[0].Error != string(mark.Payload) || !list[0].PossibleDuplicate {
+		if err != nil || len(list) != 1 || !list[0].Held || list[0].Error != string(memo.Payload) || !list[0].PossibleDuplicate {
 			t.Errorf("%+v, %v", list, err)
 		}
 		if len(w.entries) != 1 || w.entries["a"].State != cluster.EntryHeld {
@@ -449,20 +449,20 @@ func (hungMirror) Release(ctx context.Context, _ string) error {
 
 func TestComponentThatWaitsIsNotOnTrial(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		marks := func() int { return w.number(onTrial) - w.number(survived) }
+		memos := func() int { return w.number(onTrial) - w.number(survived) }
 		var seen []int
 		w.shared, w.factory.services = true, map[string]serviceFunc{"call": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			ports.CallOf(ctx).Retrying(errors.New("503"), 2*time.Second)
 			for range 3 {
-				seen = append(seen, marks())
+				seen = append(seen, memos())
 				time.Sleep(time.Second)
 			}
 			return []ports.Batch{b}, nil
 		}}
 		a := w.start(t, workflowText("services: [{id: call, do: x}]"), taken(2, "a", cluster.EntryReceived, ""))
 		time.Sleep(time.Minute)
-		if stop(t, a); !slices.Equal(seen, []int{1, 0, 1}) || marks() != 0 {
-			t.Errorf("marks before, in and after the pause: %v; at the end: %d", seen, marks())
+		if stop(t, a); !slices.Equal(seen, []int{1, 0, 1}) || memos() != 0 {
+			t.Errorf("memos before, in and after the pause: %v; at the end: %d", seen, memos())
 		}
 	})
 }
@@ -471,8 +471,8 @@ func TestSuspectThatWaitsDelaysNoOther(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		began := time.Now()
 		w.shared, w.factory.services = true, map[string]serviceFunc{"call": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
-			if marks := w.number(onTrial) - w.number(survived); time.Since(began) > time.Second || b.Text != "a" && marks != 0 {
-				t.Errorf("%s began after %s, with %d marks of a", b.Text, time.Since(began), marks)
+			if memos := w.number(onTrial) - w.number(survived); time.Since(began) > time.Second || b.Text != "a" && memos != 0 {
+				t.Errorf("%s began after %s, with %d memos of a", b.Text, time.Since(began), memos)
 			}
 			ports.CallOf(ctx).Retrying(errors.New("503"), 30*time.Second)
 			time.Sleep(30 * time.Second)

@@ -78,14 +78,14 @@ func TestWaitingMessagesContinueWhenOrderByHasItsVariableAgain(t *testing.T) {
 
 func TestDryRunDoesNotTakeAnUnbuiltWorkflowForARemovedOne(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		journal, marks := baseline.Load(nil, "earlier"), map[string]ports.Entry{}
+		journal, memos := baseline.Load(nil, "earlier"), map[string]ports.Entry{}
 		journal.Offer(baseline.Item{Key: "k", Digest: baseline.Digest{1}}, "change")
 		for _, piece := range journal.Flush() {
-			id := lists.MarkPrefix + "w/" + piece.Name
-			marks[id] = ports.Entry{Entry: cluster.Entry{MessageID: id, Payload: piece.Data}}
+			id := lists.MemoPrefix + "w/" + piece.Name
+			memos[id] = ports.Entry{Entry: cluster.Entry{MessageID: id, Payload: piece.Data}}
 		}
 		cfg := loadWithVariables(t, "", "changes: {key: this.k}")
-		a := w.takeOverUnbuilt(t, cfg, marks)
+		a := w.takeOverUnbuilt(t, cfg, memos)
 		if lines, err := a.Forecast(t.Context(), withoutWorkflow(cfg), w.factory); lines != nil || err != nil {
 			t.Errorf("while it is unbuilt: %q, %v", lines, err)
 		}

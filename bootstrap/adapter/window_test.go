@@ -109,7 +109,7 @@ func (w *world) sequence(prefix string) string {
 func (w *world) mirrored() []ports.Entry {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	entries := slices.DeleteFunc(slices.Collect(maps.Values(w.entries)), func(e ports.Entry) bool { return ports.IsMark(e.MessageID) })
+	entries := slices.DeleteFunc(slices.Collect(maps.Values(w.entries)), func(e ports.Entry) bool { return ports.IsMemo(e.MessageID) })
 	slices.SortFunc(entries, func(a, b ports.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
 	return entries
 }
@@ -234,8 +234,8 @@ func TestStopReleasesAWindowAtOnce(t *testing.T) {
 		if _, err := a.StopWorkflows(within(t, time.Second/2), "w"); err != nil {
 			t.Fatal(err)
 		}
-		const markOfStop = roundTrip // it is committed first, and outlasts the deadline
-		if took := time.Since(start); took > markOfStop+2*roundTrip || w.sequence("settle") != "a b c d" || len(w.mirrored()) > 0 {
+		const memoOfStop = roundTrip // it is committed first, and outlasts the deadline
+		if took := time.Since(start); took > memoOfStop+2*roundTrip || w.sequence("settle") != "a b c d" || len(w.mirrored()) > 0 {
 			t.Errorf("after %s: %q", took, w.calls())
 		}
 		stop(t, a)

@@ -80,7 +80,7 @@ func (m *mirror) run() *ports.Run {
 
 func describe(run *ports.Run) (lines []string) {
 	for _, e := range run.InFlight {
-		if e.MessageID != ports.RestoredMark {
+		if e.MessageID != ports.RestoredMemo {
 			lines = append(lines, fmt.Sprintf("%s|%s|%s|%s|%t", e.MessageID, e.Step, e.Payload, e.Reason, e.PossibleDuplicate))
 		}
 	}
@@ -145,12 +145,12 @@ func TestRestoreIsInterruptedAtEveryChange(t *testing.T) {
 	}
 }
 
-// With the mark, a stream would refuse the last messages of a large workflow if those of small ones are restored before them.
+// With the memo, a stream would refuse the last messages of a large workflow if those of small ones are restored before them.
 func TestRestoreKeepsNoReserveAndNoPostponement(t *testing.T) {
 	var file bytes.Buffer
 	w := backup.NewWriter(&file, "shop", "a", 0)
-	postponed := ports.NewMark(record.NoteMark("m", record.PostponedNote), "w")
-	lost := newMirror(t, ports.NewMark(reserve.Mark, "yes"), postponed, contract.Op{Kind: contract.OpReceived, MessageID: "m"})
+	postponed := ports.NewMemo(record.NoteMemo("m", record.PostponedNote), "w")
+	lost := newMirror(t, ports.NewMemo(reserve.Memo, "yes"), postponed, contract.Op{Kind: contract.OpReceived, MessageID: "m"})
 	for chunk := range lost.table.Snapshot().Chunks(200) {
 		must(t, w.AddChunk(translate.FromChunk(&chunk)))
 	}
@@ -180,13 +180,13 @@ func TestBackupReplacesOnlyAMirrorWithoutWork(t *testing.T) {
 		began    time.Duration // after the backup
 		restores bool
 	}{
-		"idle":     {began: time.Minute, restores: true, work: []contract.Op{ports.NewMark(ports.MemoryPrefix+"w/in", "{}")}},
+		"idle":     {began: time.Minute, restores: true, work: []contract.Op{ports.NewMemo(ports.MemoryPrefix+"w/in", "{}")}},
 		"older":    {began: -time.Minute},
-		"token":    {began: time.Minute, work: []contract.Op{ports.NewMark(ports.MemoryPrefix+"/oauth2/a", "newer")}},
+		"token":    {began: time.Minute, work: []contract.Op{ports.NewMemo(ports.MemoryPrefix+"/oauth2/a", "newer")}},
 		"finished": {began: time.Minute, work: []contract.Op{{Kind: contract.OpReceived, MessageID: "m"}, {Kind: contract.OpDone, MessageID: "m"}}},
 	} {
 		r, m := open(t, unpack(t, sample(t))), newMirror(t, test.work...)
-		must(t, m.write(ports.NewMark(ports.MemoryPrefix+backup.HealthMemory, "{}")))
+		must(t, m.write(ports.NewMemo(ports.MemoryPrefix+backup.HealthMemory, "{}")))
 		run := m.run()
 		for i := range run.InFlight {
 			run.InFlight[i].Received = r.Created().Add(test.began)

@@ -18,12 +18,12 @@ const IncidentMemory = HealthMemory + "/incidents"
 // UpgradeMemory is the name of the stamp that each master writes before it starts its workflows.
 const UpgradeMemory = "compatibility"
 
-// isRoutine reports whether a master writes a mark even if it has no work, as a consumer saves its state when it opens. A refresh token,
-// whose name begins with a slash, is no such mark: it may have replaced the one in the backup.
+// isRoutine reports whether a master writes a memo even if it has no work, as a consumer saves its state when it opens. A refresh token,
+// whose name begins with a slash, is no such memo: it may have replaced the one in the backup.
 func isRoutine(id string) bool {
 	name, isMemory := strings.CutPrefix(id, ports.MemoryPrefix)
 	if !isMemory {
-		return id == ports.SurvivedMark
+		return id == ports.SurvivedMemo
 	}
 	isOfWorkflow := strings.Contains(name, "/") && !strings.HasPrefix(name, "/")
 	return isOfWorkflow || name == HealthMemory || name == UpgradeMemory

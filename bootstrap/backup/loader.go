@@ -18,8 +18,8 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// identityMark has the identity of the cluster, which a copy does not inherit.
-const identityMark = ports.MemoryPrefix + "cluster"
+// identityMemo has the identity of the cluster, which a copy does not inherit.
+const identityMemo = ports.MemoryPrefix + "cluster"
 
 // loader commits the chunks of a backup as ordinary changes, which every mirror supports.
 type loader struct {
@@ -31,26 +31,26 @@ type loader struct {
 	ids     map[string]bool
 }
 
-// load returns the complete mark. It replaces left: routine marks, or the entries of an interrupted attempt, which may lack their steps.
-func (l *loader) load(ctx context.Context, dataDir string, mark state, left []ports.Entry) (state, error) {
-	ops := []contract.Op{{Kind: contract.OpReceived, MessageID: ports.RestoredMark, Payload: mark.encode(), Time: time.Now()}}
+// load returns the complete memo. It replaces left: routine memos, or the entries of an interrupted attempt, which may lack their steps.
+func (l *loader) load(ctx context.Context, dataDir string, memo state, left []ports.Entry) (state, error) {
+	ops := []contract.Op{{Kind: contract.OpReceived, MessageID: ports.RestoredMemo, Payload: memo.encode(), Time: time.Now()}}
 	for _, e := range left {
-		if e.MessageID != ports.RestoredMark {
+		if e.MessageID != ports.RestoredMemo {
 			ops = append(ops, contract.Op{Kind: contract.OpReleased, MessageID: e.MessageID, Time: time.Now()})
 		}
 	}
 	if _, err := l.commit(ctx, ops); err != nil {
-		return mark, err
+		return memo, err
 	}
-	for number := range mark.Backup.Chunks {
+	for number := range memo.Backup.Chunks {
 		path := filepath.Join(dataDir, chunkFile(number))
 		if err := l.loadChunk(ctx, path); err != nil {
-			return mark, fmt.Errorf("%s: %w", path, err)
+			return memo, fmt.Errorf("%s: %w", path, err)
 		}
 	}
-	mark.MarkUntil = time.Now().Add(mark.MarkFor)
-	_, err := l.commit(ctx, []contract.Op{{Kind: contract.OpStepped, MessageID: ports.RestoredMark, Step: "written", Payload: mark.encode(), Time: time.Now()}})
-	return mark, err
+	memo.MarkUntil = time.Now().Add(memo.MarkFor)
+	_, err := l.commit(ctx, []contract.Op{{Kind: contract.OpStepped, MessageID: ports.RestoredMemo, Step: "written", Payload: memo.encode(), Time: time.Now()}})
+	return memo, err
 }
 
 func (l *loader) loadChunk(ctx context.Context, path string) error {
@@ -73,9 +73,9 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 			ops = append(ops, finishedOps(e.MessageID, e.WorkflowID, e.Receipt, e.Changed)...)
 			continue
 		}
-		e.PossibleDuplicate = !ports.IsMark(e.MessageID) || cluster.IsMember(e.MessageID) // the lost cluster may have delivered it after the backup
+		e.PossibleDuplicate = !ports.IsMemo(e.MessageID) || cluster.IsMember(e.MessageID) // the lost cluster may have delivered it after the backup
 		entries, ops = append(entries, e), append(ops, entryops.Of(&e)...)
-		if id, isList := lists.DoubtMark(e.MessageID); isList && !l.ids[id] { // it may also have sent other values of these keys
+		if id, isList := lists.DoubtMemo(e.MessageID); isList && !l.ids[id] { // it may also have sent other values of these keys
 			doubt := contract.Entry{MessageID: id, State: cluster.EntryReceived, Payload: []byte{}, Received: e.Received, Changed: e.Received}
 			l.ids[id] = true
 			entries, ops = append(entries, doubt), append(ops, entryops.Of(&doubt)...)
@@ -99,10 +99,10 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 // would take room from the backup, whose messages come in another order than they were admitted. A postponed message gets no further
 // attempts, because the lost cluster may have delivered it, or newer data.
 func (l *loader) omits(id string) bool {
-	if record.ParseMark(id).Key == record.PostponedNote {
+	if record.ParseMemo(id).Key == record.PostponedNote {
 		return true
 	}
-	return id == ports.RestoredMark || id == ports.SurvivedMark || id == reserve.Mark || l.isCopy && id == identityMark
+	return id == ports.RestoredMemo || id == ports.SurvivedMemo || id == reserve.Memo || l.isCopy && id == identityMemo
 }
 
 // finishedOps returns the changes that put an id into the dedupe window.

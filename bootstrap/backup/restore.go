@@ -25,7 +25,7 @@ const stateFile = restoreFolder + "/state.json"
 const UnusedRemedy = "If the cluster's mirror is the newer one, run `bootstrap accept-loss` on this node. Otherwise the backup's messages in " +
 	"flight and finished ids are missing: let the current messages finish, stop all nodes, and restore the backup on each, into a new data.dir."
 
-// state is the content of stateFile and of ports.RestoredMark. The zero value means that nothing was restored. A restore is pending until
+// state is the content of stateFile and of ports.RestoredMemo. The zero value means that nothing was restored. A restore is pending until
 // either MarkUntil or Unused is set.
 type state struct {
 	Backup Manifest `json:"backup"`
@@ -56,13 +56,13 @@ func (s state) save(dataDir string) error {
 	return durable.WriteFile(filepath.Join(dataDir, stateFile), s.encode())
 }
 
-func parseMark(text []byte) (s state) {
-	_ = json.Unmarshal(text, &s) // without a mark it stays zero
+func parseMemo(text []byte) (s state) {
+	_ = json.Unmarshal(text, &s) // without a memo it stays zero
 	return s
 }
 
 // Restore is a node's part in a restore. The first master commits the backup to its empty mirror, between two writes of
-// ports.RestoredMark, and no master works while only the first of them is there. It is safe for concurrent use.
+// ports.RestoredMemo, and no master works while only the first of them is there. It is safe for concurrent use.
 type Restore struct {
 	dataDir string
 	log     *slog.Logger
@@ -134,21 +134,21 @@ func (r *Restore) Supersedes() bool {
 // Created implements host.Restorer.
 func (r *Restore) Created() time.Time { return r.state.Load().Backup.Created }
 
-// Observe ends a pending restore that another node has decided. It is called when MayReplace is false; mark is the content of
-// ports.RestoredMark in it, or nil.
-func (r *Restore) Observe(mark []byte) error {
+// Observe ends a pending restore that another node has decided. It is called when MayReplace is false; memo is the content of
+// ports.RestoredMemo in it, or nil.
+func (r *Restore) Observe(memo []byte) error {
 	r.changing.Lock()
 	defer r.changing.Unlock()
-	return r.observeLocked(parseMark(mark))
+	return r.observeLocked(parseMemo(memo))
 }
 
-func (r *Restore) observeLocked(mark state) error {
+func (r *Restore) observeLocked(memo state) error {
 	s := *r.state.Load()
 	switch {
-	case !s.isPending(), mark.isPending():
+	case !s.isPending(), memo.isPending():
 		return nil
-	case mark.hasBackupOf(s):
-		s.MarkUntil = mark.MarkUntil
+	case memo.hasBackupOf(s):
+		s.MarkUntil = memo.MarkUntil
 		r.log.Info("the backup has been restored", "backup", s.Backup.String(), "possible_duplicates_until", s.MarkUntil)
 	default:
 		s.Unused, s.Unaccepted = true, true
@@ -165,9 +165,9 @@ func (r *Restore) observeLocked(mark state) error {
 func (r *Restore) Apply(ctx context.Context, mirror contract.CacheSync, term contract.Term, run *ports.Run) (err error) {
 	r.changing.Lock()
 	defer r.changing.Unlock()
-	s, mark := *r.state.Load(), state{}
-	if i := slices.IndexFunc(run.InFlight, func(e ports.Entry) bool { return e.MessageID == ports.RestoredMark }); i >= 0 {
-		mark = parseMark(run.InFlight[i].Payload)
+	s, memo := *r.state.Load(), state{}
+	if i := slices.IndexFunc(run.InFlight, func(e ports.Entry) bool { return e.MessageID == ports.RestoredMemo }); i >= 0 {
+		memo = parseMemo(run.InFlight[i].Payload)
 	}
 	if s.isPending() && run.Backlog != nil { // a restore depends on all that the mirror has
 		failed, err := run.Backlog.Load(ctx)
@@ -183,22 +183,22 @@ func (r *Restore) Apply(ctx context.Context, mirror contract.CacheSync, term con
 	switch {
 	case err != nil:
 		return err
-	case mark.isPending() && (!s.isPending() || !mark.hasBackupOf(s)):
-		return fmt.Errorf("the restore of a backup (%s) was interrupted; only a node on which it was restored can continue", &mark.Backup)
+	case memo.isPending() && (!s.isPending() || !memo.hasBackupOf(s)):
+		return fmt.Errorf("the restore of a backup (%s) was interrupted; only a node on which it was restored can continue", &memo.Backup)
 	case !s.isPending():
 	case mirror == nil && s.Backup.Chunks > 0:
 		return errors.New("the backup has a mirror, and this node has none; configure the election and the mirror, as bootstrap init does")
 	case mirror == nil:
-		mark = s
-		mark.MarkUntil = time.Now().Add(s.MarkFor)
-	case mark.isPending(), isDue:
+		memo = s
+		memo.MarkUntil = time.Now().Add(s.MarkFor)
+	case memo.isPending(), isDue:
 		l := loader{mirror: mirror, term: term, isCopy: s.Copy, ids: map[string]bool{}}
-		if mark, err = l.load(ctx, r.dataDir, s, run.InFlight); err != nil {
+		if memo, err = l.load(ctx, r.dataDir, s, run.InFlight); err != nil {
 			return err
 		}
 		run.InFlight = l.entries
 	}
-	err = r.observeLocked(mark)
-	run.RepeatsUntil = slices.MaxFunc([]time.Time{run.RepeatsUntil, mark.MarkUntil, s.MarkUntil}, time.Time.Compare)
+	err = r.observeLocked(memo)
+	run.RepeatsUntil = slices.MaxFunc([]time.Time{run.RepeatsUntil, memo.MarkUntil, s.MarkUntil}, time.Time.Compare)
 	return err
 }

@@ -140,11 +140,11 @@ func (w *Writer) AddChunk(chunk *mirrorv1.SnapshotChunk) error {
 	m := &w.manifest
 	for _, e := range chunk.GetEntries() {
 		switch _, failed := record.Describe(e.GetReason()); {
-		case e.GetMessageId() == ports.RestoredMark && !parseMark(e.GetPayload()).isComplete():
+		case e.GetMessageId() == ports.RestoredMemo && !parseMemo(e.GetPayload()).isComplete():
 			return errors.New("the cluster is being restored; try again when it works")
 		case failed:
 			w.CountFailed(e.GetMessageId())
-		case !ports.IsMark(e.GetMessageId()), cluster.IsMember(e.GetMessageId()):
+		case !ports.IsMemo(e.GetMessageId()), cluster.IsMember(e.GetMessageId()):
 			m.InFlight++
 		}
 	}

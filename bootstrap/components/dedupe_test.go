@@ -96,7 +96,7 @@ func TestMessageIsNotItsOwnDuplicateAfterATakeover(t *testing.T) {
 	<-first.Done()
 	changes := first.cluster.allChanges()
 	page := slices.IndexFunc(changes, func(op cluster.Op) bool {
-		return op.Kind == cluster.OpStepped && strings.HasPrefix(op.MessageID, cachekeys.MarkPrefix)
+		return op.Kind == cluster.OpStepped && strings.HasPrefix(op.MessageID, cachekeys.MemoPrefix)
 	})
 	next := runInTerm(t, strings.Replace(text, `a1\nb1\na2`, "b2", 1), ports.Run{InFlight: entriesAfter(changes[:page+1])}, nil)
 	next.eventually(t, "both messages are done", func() bool { return next.cluster.done() == 2 })

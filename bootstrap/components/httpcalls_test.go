@@ -314,7 +314,7 @@ func TestCallThatGetsAPage(t *testing.T) {
 			w.eventually(t, "the first is delivered", func() bool { return w.cluster.done() == 1 })
 			var entries []ports.Entry
 			w.stopWithout(t, func(op cluster.Op) bool {
-				if strings.HasPrefix(op.MessageID, ports.MemoryPrefix) { // the test's mirror takes the change of a mark that it lacks
+				if strings.HasPrefix(op.MessageID, ports.MemoryPrefix) { // the test's mirror takes the change of a memo that it lacks
 					entries = append(entries, ports.Entry{Entry: cluster.Entry{MessageID: op.MessageID, Payload: op.Payload}})
 				}
 				return true

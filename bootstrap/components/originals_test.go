@@ -26,7 +26,7 @@ func (w *work) successor(t *testing.T, text, step string) *work {
 		next.cluster.changes = append(next.cluster.changes, op)
 		i := slices.IndexFunc(entries, func(e ports.Entry) bool { return e.MessageID == op.MessageID })
 		switch {
-		case i < 0 && op.Kind == cluster.OpReceived && !ports.IsMark(op.MessageID):
+		case i < 0 && op.Kind == cluster.OpReceived && !ports.IsMemo(op.MessageID):
 			entries = append(entries, ports.Entry{Entry: cluster.Entry{
 				MessageID: op.MessageID, WorkflowID: op.WorkflowID, Payload: op.Payload, State: cluster.EntryReceived,
 			}})

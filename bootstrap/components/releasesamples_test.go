@@ -80,7 +80,7 @@ func (s releaseSample) checkMirror(t *testing.T, dir string) {
 		t.Errorf("the mirror remembers %q as finished, want the request with the key post", finished)
 	}
 	if !slices.ContainsFunc(table.Entries(), func(e cluster.Entry) bool { return strings.HasPrefix(e.MessageID, ports.StopPrefix) }) {
-		t.Error("the mirror has lost the mark of the stopped workflow")
+		t.Error("the mirror has lost the memo of the stopped workflow")
 	}
 	payloads := map[string][][]byte{}
 	for _, m := range s.Messages {

@@ -246,8 +246,8 @@ func TestInnerProcessorsAreOneStep(t *testing.T) {
 		`- {id: last, switch: [{check: 'true', processors: [{mapping: root = content() + "3"}]}]}`,
 		"producer: {file: {path: DIR/out, codec: lines}}"))
 	<-w.Done()
-	const transientMark = "written" // the step of the mark which records that generate cannot repeat a message
-	steps := []string{transientMark, "last"}
+	const transientMemo = "written" // the step of the mark which records that generate cannot repeat a message
+	steps := []string{transientMemo, "last"}
 	if got := w.lines(); !slices.Equal(got, []string{"x123"}) || !slices.Equal(w.cluster.steps, steps) {
 		t.Errorf("%q, steps %q", got, w.cluster.steps)
 	}

@@ -123,7 +123,7 @@ func (r replica) Following(ctx context.Context) (contract.Term, bool) {
 	if role.Role == contract.RoleMaster || role.MasterID == "" {
 		return contract.Term{}, false
 	}
-	list, err := r.list(ctx, ports.SurvivedMark) // any id returns the state
+	list, err := r.list(ctx, ports.SurvivedMemo) // any id returns the state
 	return list.State.Position.Term, list.State.InSync || errors.Is(err, host.ErrNoMirror)
 }
 

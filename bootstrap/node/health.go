@@ -40,7 +40,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 	for _, c := range destinations(cfg) {
 		options.Destinations = append(options.Destinations, c)
 	}
-	node := &monitored{runner: r, mark: r.engine.mark(backup.HealthMemory)}
+	node := &monitored{runner: r, memo: r.engine.memo(backup.HealthMemory)}
 	if !r.setup.isWorker() { // a worker sends no notifications
 		options.Routes = func() notify.Routes { return node.release().routes }
 	}
@@ -48,7 +48,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 		release := node.release()
 		return incident.Adapter{Owners: release.routes.Owners, Servers: release.servers}
 	}
-	options.IncidentMark = incidentMark{r.engine.mark(backup.IncidentMemory)}
+	options.IncidentMemo = incidentMemo{r.engine.memo(backup.IncidentMemory)}
 	options.Detectors = node.detectors()
 	options.UsesLocalTime = func() bool { return node.release().usesLocalTime }
 	return monitor.New(node, options)
@@ -115,7 +115,7 @@ func (r *runner) notifyTakeover(c host.Change) {
 
 // monitored implements monitor.Node.
 type monitored struct {
-	mark
+	memo
 	runner *runner
 	// searched is the last result of release.
 	searched atomic.Pointer[releaseHealth]

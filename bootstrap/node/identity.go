@@ -20,7 +20,7 @@ const identityFile = "cluster-id"
 // that all nodes find the same one without a mirror. The mirror records it once a new node could derive another one.
 type identity struct {
 	engine *engine
-	mark
+	memo
 	name   string
 	stored replicated.Value
 	// kept is what this node derived first, or has from the mirror or a backup. It is empty without a key.
@@ -28,9 +28,9 @@ type identity struct {
 }
 
 func newIdentity(e *engine) *identity {
-	i := &identity{engine: e, mark: e.mark(adapter.ClusterPath), name: e.setup.cluster()}
+	i := &identity{engine: e, memo: e.memo(adapter.ClusterPath), name: e.setup.cluster()}
 	i.stored = replicated.Value{
-		File: filepath.Join(e.setup.cfg.DataDir, identityFile), Mark: i, Set: &e.setup.values, Line: true, Encode: func() string { return *i.kept.Load() },
+		File: filepath.Join(e.setup.cfg.DataDir, identityFile), Memo: i, Set: &e.setup.values, Line: true, Encode: func() string { return *i.kept.Load() },
 		Report: i.report, Merge: func(text string, _ replicated.Source) error {
 			i.kept.Store(new(cmp.Or(text, *i.kept.Load())))
 			return nil
@@ -68,13 +68,13 @@ func (i *identity) report(err error) {
 	i.engine.log.Warn("the identity of the cluster is not kept on this node, so a key rotation may change the keys of redelivered messages", "error", err)
 }
 
-// SaveState writes the mark once, when keys depend on it and a new node needs it.
+// SaveState writes the memo once, when keys depend on it and a new node needs it.
 func (i *identity) SaveState(ctx context.Context, kept string) error {
-	if memory := i.memory(); memory == nil || memory.Recall(i.mark.name) != "" {
+	if memory := i.memory(); memory == nil || memory.Recall(i.memo.name) != "" {
 		return nil
 	}
 	if derived, rotating := i.derive(); derived == kept && !rotating {
 		return nil
 	}
-	return i.mark.SaveState(ctx, kept)
+	return i.memo.SaveState(ctx, kept)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/health/incident"
 )
 
-// incidentMark is the mark of the past incidents.
-type incidentMark struct{ mark }
+// incidentMemo is the memo of the past incidents.
+type incidentMemo struct{ memo }
 
 // serversOf returns the incident.Alarm.Server of the steps of an adapter file. It is a digest, because addresses need a login.
 func serversOf(cfg *spec.Config) map[incident.StepID]string {

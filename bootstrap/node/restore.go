@@ -194,7 +194,7 @@ func (r *runner) withUnfinished(ctx context.Context, reasons []health.Reason) []
 	list, err := r.Host().Mirror().InFlight(ctx, "")
 	count := 0
 	for i := range list.Entries {
-		if id := list.Entries[i].MessageID; !ports.IsMark(id) || cluster.IsMember(id) {
+		if id := list.Entries[i].MessageID; !ports.IsMemo(id) || cluster.IsMember(id) {
 			count++
 		}
 	}
@@ -270,12 +270,12 @@ func (r *runner) observeRestore(ctx context.Context) error {
 	if blank, err := r.isMirrorBlank(ctx); err != nil || blank {
 		return err
 	}
-	mark, err := r.Host().Mirror().InFlight(ctx, ports.RestoredMark)
+	memo, err := r.Host().Mirror().InFlight(ctx, ports.RestoredMemo)
 	switch {
-	case err != nil || !mark.State.InSync:
+	case err != nil || !memo.State.InSync:
 		return err
-	case len(mark.Entries) == 0:
+	case len(memo.Entries) == 0:
 		return r.restore.Observe(nil)
 	}
-	return r.restore.Observe(mark.Entries[0].Payload)
+	return r.restore.Observe(memo.Entries[0].Payload)
 }

@@ -366,7 +366,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	shared.Go(func() { r.watchSuperseded(sharing) })
 	shared.Go(func() { r.watchOldCluster(sharing) })
 	shared.Go(func() { r.engine.identity.follow(sharing) })
-	shared.Go(func() { r.engine.copyMarks(sharing) })
+	shared.Go(func() { r.engine.copyMemos(sharing) })
 	shared.Go(func() { r.watchSetAside(sharing) })
 	go r.watchFiles(sharing)
 	shared.Go(func() { r.commands.RunAudit(sharing) })

@@ -87,7 +87,7 @@ func (e *engine) runningFile() *upgrade.File { return upgrade.FileOf(e.setup.rel
 // beginTerm is called before the workflows of a term start.
 func (e *engine) beginTerm(_ context.Context, run *ports.Run) error {
 	confirmed := e.setup.cfg.ConfirmsUpgrade || e.setup.past.Outcome().Tentative && e.runningFile().Confirms()
-	err := e.setup.past.BeginTerm(run, confirmed, e.log) //nolint:contextcheck // the commit of the marks ends with the term
+	err := e.setup.past.BeginTerm(run, confirmed, e.log) //nolint:contextcheck // the commit of the memos ends with the term
 	if errors.Is(err, upgrade.ErrUnconfirmedMirror) {
 		e.host().Exclude(unconfirmedSource, err.Error())
 	}
@@ -97,7 +97,7 @@ func (e *engine) beginTerm(_ context.Context, run *ports.Run) error {
 // The sources of the exclusions of a tentative node: it has met a mirror without a stamp, or it receives heartbeats from a node of 0.8.0.
 const unconfirmedSource, tentativeSource = "unconfirmed-mirror", "tentative"
 
-// upgradeInterval is the time between two readings of the mirror's marks. A tentative node reads more often while it is joining, so
+// upgradeInterval is the time between two readings of the mirror's memos. A tentative node reads more often while it is joining, so
 // that it does not delay an election.
 const upgradeInterval, joiningTime = time.Second, time.Minute
 
@@ -130,18 +130,18 @@ func (e *engine) followUpgrade(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pluginStatusTimeout)
 	defer cancel()
 	past, role := e.setup.past, e.host().Role()
-	var marks upgrade.Marks
+	var memos upgrade.Memos
 	if role.Role == contract.RoleStandby {
-		marks = upgrade.ReadMarks(func(name string) string {
+		memos = upgrade.ReadMemos(func(name string) string {
 			text, _ := e.mirrored(ctx, name)
 			return text
 		})
 	}
 	confirmed := past.Outcome().Tentative && e.runningFile().Confirms()
 	if confirmed && e.hasMastersRelease(ctx) {
-		marks.Stamp = upgrade.Level // a master of 0.8.0 writes none for a file that names its level
+		memos.Stamp = upgrade.Level // a master of 0.8.0 writes none for a file that names its level
 	}
-	err := past.Observe(marks)
+	err := past.Observe(memos)
 	tentative, obstacle := past.Outcome().Tentative, ""
 	if tentative && component.Format(role.RivalForms) == component.FormatOrigins {
 		obstacle = upgrade.TentativeObstacle

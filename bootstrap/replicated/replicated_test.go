@@ -14,14 +14,14 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-type mark struct {
+type memo struct {
 	text             string
 	failures, writes int
 }
 
-func (m *mark) LoadState(context.Context) (string, error) { return m.text, nil }
+func (m *memo) LoadState(context.Context) (string, error) { return m.text, nil }
 
-func (m *mark) SaveState(_ context.Context, text string) error {
+func (m *memo) SaveState(_ context.Context, text string) error {
 	if m.writes++; m.writes <= m.failures {
 		return errors.New("no standby")
 	}
@@ -31,12 +31,12 @@ func (m *mark) SaveState(_ context.Context, text string) error {
 
 func TestBothCopiesGetTheMergedState(t *testing.T) {
 	for _, c := range []struct {
-		file, marked              string
+		file, mirrored            string
 		failures, writes, reports int
 	}{{"2\n", "1", 0, 1, 0}, {"1\n", "2", 0, 0, 0}, {"", "2", 0, 0, 0}, {"2\n", "", 3, 4, 1}} {
 		synctest.Test(t, func(t *testing.T) {
-			state, reports, m := "", 0, &mark{text: c.marked, failures: c.failures}
-			v := Value{File: filepath.Join(t.TempDir(), "value"), Mark: m, Line: true, Encode: func() string { return state }}
+			state, reports, m := "", 0, &memo{text: c.mirrored, failures: c.failures}
+			v := Value{File: filepath.Join(t.TempDir(), "value"), Memo: m, Line: true, Encode: func() string { return state }}
 			v.Merge = func(text string, _ Source) error {
 				state = max(state, text)
 				return nil
@@ -49,19 +49,19 @@ func TestBothCopiesGetTheMergedState(t *testing.T) {
 			v.Report = func(error) { reports++ }
 			v.Follow(ctx, time.Second)
 			if file, _ := os.ReadFile(v.File); string(file) != "2\n" || m.text != "2" || m.writes != c.writes || reports != c.reports {
-				t.Errorf("%+v: file %q, mark %+v, %d reports", c, file, m, reports)
+				t.Errorf("%+v: file %q, memo %+v, %d reports", c, file, m, reports)
 			}
 		})
 	}
 }
 
 // A standby can receive the last write of the master, and be promoted, while it writes its file.
-func TestFollowReplacesOnlyAMarkThatItHasMerged(t *testing.T) {
+func TestFollowReplacesOnlyAMemoThatItHasMerged(t *testing.T) {
 	for _, c := range []struct{ own, read, last, want string }{{"", "", "2", "2"}, {"", "1", "2", "2"}, {"2", "1", "3", "3"}, {"3", "1", "2", "3"}} {
 		synctest.Test(t, func(t *testing.T) {
-			state, m := c.own, &mark{text: c.read}
+			state, m := c.own, &memo{text: c.read}
 			takeOver := sync.OnceFunc(func() { m.text = c.last })
-			v := Value{Mark: m, Report: func(err error) { t.Error(err) }}
+			v := Value{Memo: m, Report: func(err error) { t.Error(err) }}
 			v.Encode = func() string {
 				takeOver()
 				return state
@@ -74,52 +74,52 @@ func TestFollowReplacesOnlyAMarkThatItHasMerged(t *testing.T) {
 			defer cancel()
 			v.Follow(ctx, time.Second)
 			if state != c.want || m.text != c.want {
-				t.Errorf("%+v: state %q, mark %q", c, state, m.text)
+				t.Errorf("%+v: state %q, memo %q", c, state, m.text)
 			}
 		})
 	}
 }
 
-func TestAFailingFileDoesNotStopTheMark(t *testing.T) {
-	m := &mark{}
-	v := Value{File: t.TempDir(), Mark: m, Encode: func() string { return "1" }}
+func TestAFailingFileDoesNotStopTheMemo(t *testing.T) {
+	m := &memo{}
+	v := Value{File: t.TempDir(), Memo: m, Encode: func() string { return "1" }}
 	v.Stop()
 	if err := v.Save(t.Context()); err == nil || m.text != "1" {
-		t.Errorf("%v, and the mark has %q", err, m.text)
+		t.Errorf("%v, and the memo has %q", err, m.text)
 	}
 }
 
 func TestAFailedSaveIsRepeatedUntilStop(t *testing.T) {
 	for _, c := range []struct {
 		failures, writes, reports int
-		marked                    string
+		mirrored                  string
 	}{{0, 1, 0, "1"}, {1, 2, 0, "1"}, {4, 5, 1, "1"}, {100, 6, 1, ""}} {
 		synctest.Test(t, func(t *testing.T) {
-			reports, m := 0, &mark{failures: c.failures}
-			v := Value{Mark: m, Encode: func() string { return "1" }, Report: func(error) { reports++ }}
+			reports, m := 0, &memo{failures: c.failures}
+			v := Value{Memo: m, Encode: func() string { return "1" }, Report: func(error) { reports++ }}
 			err := v.Save(t.Context())
 			time.Sleep(4 * time.Second) // between the attempts after 3 s and 5 s
 			v.Stop()
 			time.Sleep(time.Minute)
-			if (err != nil) != (c.failures > 0) || m.text != c.marked || m.writes != c.writes || reports != c.reports {
-				t.Errorf("%+v: %v, mark %+v, %d reports", c, err, m, reports)
+			if (err != nil) != (c.failures > 0) || m.text != c.mirrored || m.writes != c.writes || reports != c.reports {
+				t.Errorf("%+v: %v, memo %+v, %d reports", c, err, m, reports)
 			}
 		})
 	}
 }
 
-// blockedMark is a mirror that waits for a standby.
-type blockedMark struct{ mark }
+// blockedMemo is a mirror that waits for a standby.
+type blockedMemo struct{ memo }
 
-func (*blockedMark) SaveState(ctx context.Context, _ string) error {
+func (*blockedMemo) SaveState(ctx context.Context, _ string) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-func TestABlockedMarkDelaysNeitherTheFileNorTheCaller(t *testing.T) {
+func TestABlockedMemoDelaysNeitherTheFileNorTheCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var state atomic.Pointer[string]
-		v := Value{File: filepath.Join(t.TempDir(), "value"), Mark: &blockedMark{}, Encode: func() string { return *state.Load() }}
+		v := Value{File: filepath.Join(t.TempDir(), "value"), Memo: &blockedMemo{}, Encode: func() string { return *state.Load() }}
 		defer v.Stop()
 		state.Store(new("1"))
 		v.SaveSoon()

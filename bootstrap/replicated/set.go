@@ -33,10 +33,10 @@ type file struct {
 
 // Standby describes a value that has no owner on a standby.
 type Standby struct {
-	// File is that of the Value, and Mark the name of its text in the mirror.
-	File, Mark string
-	// Ahead reports whether the file has something that the mark lacks, and must therefore stay.
-	Ahead func(filed, marked string) bool
+	// File is that of the Value, and Memo the name of its text in the mirror.
+	File, Memo string
+	// Ahead reports whether the file has something that the memo lacks, and must therefore stay.
+	Ahead func(filed, mirrored string) bool
 }
 
 // Share gives the components of a process their set.
@@ -85,16 +85,16 @@ func (s *Set) Roots(dataDir string) (names []string) {
 	return slices.Compact(names)
 }
 
-// copyInterval is the pause between two rounds of CopyMarks, and copySpacing the least between two values.
+// copyInterval is the pause between two rounds of CopyMemos, and copySpacing the least between two values.
 const copyInterval, copySpacing = time.Second, 20 * time.Millisecond
 
 // recopyInterval is how often the values of an unchanged mirror are copied again, because a read or a write may have failed.
 const recopyInterval = 20 * time.Second
 
-// CopyMarks writes the declared values into their files until ctx ends, so that any node can lead after all mirrors are lost. read returns
-// "" unless the node is a standby whose mirror is in sync and has that mark. report gets the first failure of each series.
+// CopyMemos writes the declared values into their files until ctx ends, so that any node can lead after all mirrors are lost. read returns
+// "" unless the node is a standby whose mirror is in sync and has that memo. report gets the first failure of each series.
 // version changes with every change of the mirror; it is "" if that is not known.
-func (s *Set) CopyMarks(ctx context.Context, version func(context.Context) string, read func(ctx context.Context, mark string) string, report func(error)) {
+func (s *Set) CopyMemos(ctx context.Context, version func(context.Context) string, read func(ctx context.Context, memo string) string, report func(error)) {
 	var copiedVersion string
 	var copiedPaths []string
 	var copiedAt time.Time
@@ -108,14 +108,14 @@ func (s *Set) CopyMarks(ctx context.Context, version func(context.Context) strin
 		for _, path := range paths {
 			f := s.file(path)
 			f.mu.Lock()
-			mark := f.standby.Mark
+			memo := f.standby.Memo
 			f.mu.Unlock()
-			if mark == "" {
+			if memo == "" {
 				continue
 			}
-			text := read(ctx, mark)
+			text := read(ctx, memo)
 			if text != "" {
-				f.copyMark(text, report)
+				f.copyMemo(text, report)
 			}
 			if !wait.Sleep(ctx, max(copySpacing, timeFor(text))) {
 				return
@@ -124,7 +124,7 @@ func (s *Set) CopyMarks(ctx context.Context, version func(context.Context) strin
 	}
 }
 
-func (f *file) copyMark(text string, report func(error)) {
+func (f *file) copyMemo(text string, report func(error)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	filed, err := os.ReadFile(f.standby.File)

@@ -11,20 +11,20 @@ import (
 )
 
 func TestStandbyCopy(t *testing.T) {
-	// loaded is what the owner merges after a takeover, when the mark has become "9".
-	for _, c := range []struct{ filed, marked, want, loaded string }{{"", "2", "2", "9"}, {"1", "2", "2", "9"}, {"3", "2", "3", "39"}, {"1", "", "1", "19"}} {
+	// loaded is what the owner merges after a takeover, when the memo has become "9".
+	for _, c := range []struct{ filed, mirrored, want, loaded string }{{"", "2", "2", "9"}, {"1", "2", "2", "9"}, {"3", "2", "3", "39"}, {"1", "", "1", "19"}} {
 		synctest.Test(t, func(t *testing.T) {
 			var set Set
 			path := filepath.Join(t.TempDir(), "folder", "value")
 			if err := write(path, c.filed); err != nil {
 				t.Fatal(err)
 			}
-			set.Declare(Standby{File: path, Mark: "name", Ahead: func(filed, marked string) bool { return filed > marked }})
+			set.Declare(Standby{File: path, Memo: "name", Ahead: func(filed, mirrored string) bool { return filed > mirrored }})
 			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 			defer cancel()
-			set.CopyMarks(ctx, func(context.Context) string { return "" }, func(context.Context, string) string { return c.marked }, func(err error) { t.Error(err) })
+			set.CopyMemos(ctx, func(context.Context) string { return "" }, func(context.Context, string) string { return c.mirrored }, func(err error) { t.Error(err) })
 			var loaded string
-			v := Value{File: path, Set: &set, Mark: &mark{text: "9"}, Merge: func(text string, _ Source) error {
+			v := Value{File: path, Set: &set, Memo: &memo{text: "9"}, Merge: func(text string, _ Source) error {
 				loaded += text
 				return nil
 			}}
@@ -40,7 +40,7 @@ func TestAnUnchangedMirrorIsRarelyRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var set Set
 		path, began, reads := filepath.Join(t.TempDir(), "value"), time.Now(), 0
-		set.Declare(Standby{File: path, Mark: "name", Ahead: func(string, string) bool { return false }})
+		set.Declare(Standby{File: path, Memo: "name", Ahead: func(string, string) bool { return false }})
 		version := func(context.Context) string {
 			if time.Since(began) < 30*time.Second {
 				return "before"
@@ -49,7 +49,7 @@ func TestAnUnchangedMirrorIsRarelyRead(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 32*time.Second)
 		defer cancel()
-		set.CopyMarks(ctx, version, func(ctx context.Context, _ string) string { reads++; return version(ctx) }, func(err error) { t.Error(err) })
+		set.CopyMemos(ctx, version, func(ctx context.Context, _ string) string { reads++; return version(ctx) }, func(err error) { t.Error(err) })
 		if filed, err := os.ReadFile(path); reads != 3 || string(filed) != "after" {
 			t.Errorf("%d reads, want one at the start, one after 20 s and one after the change; the file has %q, %v", reads, filed, err)
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-// Mark is the copy of a value in the mirror. A component.Host is the mark of its consumer.
-type Mark interface {
+// Memo is the copy of a value in the mirror. A component.Host is the memo of its consumer.
+type Memo interface {
 	// LoadState returns "" if the mirror has no copy.
 	LoadState(ctx context.Context) (string, error)
 	// SaveState returns when the standbys have the text. It does nothing where the node cannot write the mirror.
@@ -34,16 +34,16 @@ const (
 	FromMirror Source = "the mirror"
 )
 
-// Value keeps some state of its owner in a file, for restarts and backups, and in a mark, for takeovers.
+// Value keeps some state of its owner in a file, for restarts and backups, and in a memo, for takeovers.
 //
 // The file is read first, so that the mirror has the last word. It is also written first, so that it has what a master could no longer
 // commit. A failure of one copy does not keep the other from being written, and a failed save is repeated until Stop.
 //
 // It is safe for concurrent use, if Encode and Merge are. The fields must not change after the first call.
 type Value struct {
-	// File is "" and Mark is nil if there is no such copy.
+	// File is "" and Memo is nil if there is no such copy.
 	File string
-	Mark Mark
+	Memo Memo
 	// Set puts the file into the backups of the node. It may be nil.
 	Set *Set
 	// Line is set if the file has the text as a line, also if that is empty. Otherwise there is no file for an empty text.
@@ -57,25 +57,25 @@ type Value struct {
 
 	setUp sync.Once
 	saver *saver
-	// marking keeps the writes of the mark in their order. It is a lock that a context can interrupt, because a mirror may block.
-	marking chan struct{}
-	filing  sync.Mutex
-	text    string // guarded by filing; the last result of Encode
-	filed   string // guarded by filing; the content of File
+	// writingMemo keeps the writes of the memo in their order. It is a lock that a context can interrupt, because a mirror may block.
+	writingMemo chan struct{}
+	filing      sync.Mutex
+	text        string // guarded by filing; the last result of Encode
+	filed       string // guarded by filing; the content of File
 }
 
-// Load merges both copies. It skips a standby's copy of the mark, which may have what the master has removed since.
+// Load merges both copies. It skips a standby's copy of the memo, which may have what the master has removed since.
 func (v *Value) Load(ctx context.Context) error {
 	f := v.Set.file(v.File)
 	f.mu.Lock()
 	isCopy := f.isCopy
 	f.mu.Unlock()
-	if isCopy && v.Mark != nil {
-		if text, _ := v.Mark.LoadState(ctx); text != "" { // otherwise LoadMark reports the error
-			return v.LoadMark(ctx)
+	if isCopy && v.Memo != nil {
+		if text, _ := v.Memo.LoadState(ctx); text != "" { // otherwise LoadMemo reports the error
+			return v.LoadMemo(ctx)
 		}
 	}
-	return errors.Join(v.LoadFile(), v.LoadMark(ctx))
+	return errors.Join(v.LoadFile(), v.LoadMemo(ctx))
 }
 
 // LoadFile merges the file, if it exists.
@@ -100,18 +100,18 @@ func (v *Value) LoadFile() error {
 	return nil
 }
 
-// LoadMark merges the mark, if it exists.
-func (v *Value) LoadMark(ctx context.Context) error {
-	_, err := v.mergeMark(ctx)
+// LoadMemo merges the memo, if it exists.
+func (v *Value) LoadMemo(ctx context.Context) error {
+	_, err := v.mergeMemo(ctx)
 	return err
 }
 
-// mergeMark returns the text of the mark, also if that cannot be merged.
-func (v *Value) mergeMark(ctx context.Context) (string, error) {
-	if v.Mark == nil {
+// mergeMemo returns the text of the memo, also if that cannot be merged.
+func (v *Value) mergeMemo(ctx context.Context) (string, error) {
+	if v.Memo == nil {
 		return "", nil
 	}
-	text, err := v.Mark.LoadState(ctx)
+	text, err := v.Memo.LoadState(ctx)
 	if err == nil && text != "" {
 		err = v.Merge(text, FromMirror)
 	}
@@ -123,7 +123,7 @@ func (v *Value) mergeMark(ctx context.Context) (string, error) {
 
 func (v *Value) prepare() {
 	v.setUp.Do(func() {
-		v.marking = make(chan struct{}, 1)
+		v.writingMemo = make(chan struct{}, 1)
 		v.saver = &saver{report: v.report, save: func(ctx context.Context) (time.Duration, error) {
 			err := v.save(ctx)
 			return timeFor(v.encoded()), err
@@ -159,35 +159,35 @@ func (v *Value) Stop() {
 }
 
 func (v *Value) save(ctx context.Context) error {
-	return errors.Join(v.SaveFile(), v.saveMark(ctx, func(string) bool { return true }))
+	return errors.Join(v.SaveFile(), v.saveMemo(ctx, func(string) bool { return true }))
 }
 
-// saveMark writes the mark if its text differs from the state, and mayReplace accepts that text.
-func (v *Value) saveMark(ctx context.Context, mayReplace func(marked string) bool) error {
-	if v.Mark == nil {
+// saveMemo writes the memo if its text differs from the state, and mayReplace accepts that text.
+func (v *Value) saveMemo(ctx context.Context, mayReplace func(mirrored string) bool) error {
+	if v.Memo == nil {
 		return nil
 	}
-	if err := v.lockMark(ctx); err != nil {
+	if err := v.lockMemo(ctx); err != nil {
 		return err
 	}
-	defer func() { <-v.marking }()
+	defer func() { <-v.writingMemo }()
 	text := v.encoded()
-	if marked, err := v.Mark.LoadState(ctx); err == nil && (marked == text || !mayReplace(marked)) {
+	if mirrored, err := v.Memo.LoadState(ctx); err == nil && (mirrored == text || !mayReplace(mirrored)) {
 		return nil
 	}
-	return v.Mark.SaveState(ctx, text)
+	return v.Memo.SaveState(ctx, text)
 }
 
-// lockMark takes a free lock even if ctx has ended: the mark may need no write.
-func (v *Value) lockMark(ctx context.Context) error {
+// lockMemo takes a free lock even if ctx has ended: the memo may need no write.
+func (v *Value) lockMemo(ctx context.Context) error {
 	v.prepare()
 	select {
-	case v.marking <- struct{}{}:
+	case v.writingMemo <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case v.marking <- struct{}{}:
+	case v.writingMemo <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -237,13 +237,13 @@ const saveRate = 1 << 20
 
 func timeFor(text string) time.Duration { return time.Duration(len(text)) * time.Second / saveRate }
 
-// Follow merges the mark and saves the result at intervals, until ctx ends. That gives a standby its file, and repeats failed writes.
+// Follow merges the memo and saves the result at intervals, until ctx ends. That gives a standby its file, and repeats failed writes.
 //
 // It replaces only a text that it has merged: a standby can receive a newer one and be promoted while it writes the file.
 func (v *Value) Follow(ctx context.Context, interval time.Duration) {
 	for pause, failing := time.Duration(0), false; wait.Sleep(ctx, pause); pause = interval {
-		merged, err := v.mergeMark(ctx)
-		err = errors.Join(err, v.SaveFile(), v.saveMark(ctx, func(marked string) bool { return marked == merged }))
+		merged, err := v.mergeMemo(ctx)
+		err = errors.Join(err, v.SaveFile(), v.saveMemo(ctx, func(mirrored string) bool { return mirrored == merged }))
 		if err != nil && !failing && ctx.Err() == nil {
 			v.report(err)
 		}

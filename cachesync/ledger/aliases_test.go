@@ -163,8 +163,8 @@ func TestOnlyItsOwnWorkflowDisplacesAnAlias(t *testing.T) {
 
 func (a *aliasTable) setRule(rule idtag.Rule) {
 	a.t.Helper()
-	a.apply(cluster.Op{Kind: cluster.OpReceived, MessageID: idtag.RuleMark + "w"})
-	a.apply(cluster.Op{Kind: cluster.OpStepped, MessageID: idtag.RuleMark + "w", Step: "written", Payload: []byte(rule.String())})
+	a.apply(cluster.Op{Kind: cluster.OpReceived, MessageID: idtag.RuleMemo + "w"})
+	a.apply(cluster.Op{Kind: cluster.OpStepped, MessageID: idtag.RuleMemo + "w", Step: "written", Payload: []byte(rule.String())})
 }
 
 func TestARaisedRememberAppliesToKnownIDs(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 )
 
 func (a *aliasTable) prefer(workflow string) {
-	a.apply(cluster.Op{Kind: cluster.OpReceived, MessageID: idtag.RuleMark + workflow, Payload: []byte(idtag.Rule{Preferred: true}.String())})
+	a.apply(cluster.Op{Kind: cluster.OpReceived, MessageID: idtag.RuleMemo + workflow, Payload: []byte(idtag.Rule{Preferred: true}.String())})
 }
 
 func (a *aliasTable) pass(workflow string, messages int) {

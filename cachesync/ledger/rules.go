@@ -10,14 +10,14 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster/idtag"
 )
 
-// This file applies the idtag.Rule of each workflow. Rules are derived from their marks, so no snapshot or store has them.
+// This file applies the idtag.Rule of each workflow. Rules are derived from their memos, so no snapshot or store has them.
 
 // ErrIDLimit explains the verdict NoRoom.
 var ErrIDLimit = errors.New("the workflow has as many ids within remember as the mirror keeps, so new messages wait; raise cachesync.dedupe.count")
 
 // noteRule is called when an entry has changed, or with a nil payload when it has left the table.
 func (w *window) noteRule(id string, payload []byte) {
-	workflow, isRule := strings.CutPrefix(id, idtag.RuleMark)
+	workflow, isRule := strings.CutPrefix(id, idtag.RuleMemo)
 	if !isRule {
 		return
 	}

@@ -1,7 +1,7 @@
 // Package cachekeys has the keys that messages have added to the caches in memory, so that a takeover does not forget them. It is pure: its
 // caller commits each [Write] to the mirror.
 //
-// Each key is in exactly one page, which is a mark of the mirror. A change rewrites that page, so the mirror needs no record of a removal.
+// Each key is in exactly one page, which is a memo of the mirror. A change rewrites that page, so the mirror needs no record of a removal.
 package cachekeys
 
 import (
@@ -14,8 +14,8 @@ import (
 	"strings"
 )
 
-// MarkPrefix is followed by a text without spaces that no other page has, a space, and the label of a cache.
-const MarkPrefix = "understudy//cache/"
+// MemoPrefix is followed by a text without spaces that no other page has, a space, and the label of a cache.
+const MemoPrefix = "understudy//cache/"
 
 // The limits of the pages of one cache, beyond which it forgets its oldest keys.
 const (
@@ -138,7 +138,7 @@ func (t *Table) Put(key Key, e Entry, capacity int) {
 	c := t.cache(key.cache)
 	if c.open == nil || c.open.written >= pageSize {
 		t.serial++
-		c.open = &page{id: fmt.Sprintf("%s%s/%d %s", MarkPrefix, strings.ReplaceAll(t.term, " ", "_"), t.serial, key.cache), cache: c}
+		c.open = &page{id: fmt.Sprintf("%s%s/%d %s", MemoPrefix, strings.ReplaceAll(t.term, " ", "_"), t.serial, key.cache), cache: c}
 		c.pages = append(c.pages, c.open)
 	}
 	t.change(c.open)
@@ -240,7 +240,7 @@ func (t *Table) change(p *page) {
 // Inherit reads an entry of the mirror, and reports whether it is a page. Of two entries for one key the later counts, unless its page is
 // adopted from a second master: this term may have relied on the earlier one.
 func (t *Table) Inherit(id string, payload []byte, adopted bool) (isPage bool) {
-	name, isPage := strings.CutPrefix(id, MarkPrefix)
+	name, isPage := strings.CutPrefix(id, MemoPrefix)
 	if !isPage {
 		return false
 	}
@@ -298,7 +298,7 @@ func (it *item) appendTo(data []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(it.Value))), it.Value...)
 }
 
-// Write creates the mark of a page, or replaces its payload. Writes must reach the mirror in the order in which Unsaved has returned them.
+// Write creates the memo of a page, or replaces its payload. Writes must reach the mirror in the order in which Unsaved has returned them.
 type Write struct {
 	ID      string
 	Payload []byte
@@ -327,7 +327,7 @@ func (t *Table) Saved(writes []Write) {
 	t.unsaved = slices.DeleteFunc(t.unsaved, func(p *page) bool { return p.saved == p.version })
 }
 
-// Expire removes the keys that have expired by now. It returns the ids of the marks that have become obsolete, and the labels of the caches
+// Expire removes the keys that have expired by now. It returns the ids of the memos that have become obsolete, and the labels of the caches
 // that have lost keys for lack of room since the last call.
 func (t *Table) Expire(now int64) (obsolete, crowded []string) {
 	for _, label := range slices.Sorted(maps.Keys(t.caches)) {

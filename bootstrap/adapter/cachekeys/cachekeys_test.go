@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/cachekeys"
 )
 
-// mirror has the marks of a table in the order of their creation.
+// mirror has the memos of a table in the order of their creation.
 type mirror struct {
 	ids      []string
 	payloads map[string][]byte

@@ -2,9 +2,9 @@
 //
 // No number is given twice because of three rules:
 //
-//   - A number is used only after the mirror has committed a mark with that number or a higher one.
-//   - A counter is the maximum of its marks. Each write creates a new mark, so a late write or a returning node cannot lower it.
-//   - If the mirror may lack commits, all counters are in doubt, including those without a mark. Each waits until it is raised,
+//   - A number is used only after the mirror has committed a memo with that number or a higher one.
+//   - A counter is the maximum of its memos. Each write creates a new memo, so a late write or a returning node cannot lower it.
+//   - If the mirror may lack commits, all counters are in doubt, including those without a memo. Each waits until it is raised,
 //     or until the mirror has proven to be complete.
 package counters
 
@@ -18,8 +18,8 @@ import (
 	"strings"
 )
 
-// MarkPrefix is followed by the name of a counter, a slash, and a text that no other mark has.
-const MarkPrefix = "understudy//counter/"
+// MemoPrefix is followed by the name of a counter, a slash, and a text that no other memo has.
+const MemoPrefix = "understudy//counter/"
 
 // Max is the highest number. It has 15 digits, so it is exact as a floating-point number.
 const Max = 999_999_999_999_999
@@ -43,7 +43,7 @@ type Book struct {
 	term     string
 	doubt    doubt
 	counters map[string]*counter
-	// serial makes the ids of marks and doubts unique within the term.
+	// serial makes the ids of memos and doubts unique within the term.
 	serial int
 }
 
@@ -57,21 +57,21 @@ type counter struct {
 	damaged  bool
 	// changes counts the changes of this term, and savedChanges those that the mirror has.
 	changes, savedChanges uint64
-	// marks has the ids of its marks in the mirror.
-	marks []string
+	// memos has the ids of its memos in the mirror.
+	memos []string
 }
 
-// stored is the payload of a mark.
+// stored is the payload of a memo.
 type stored struct {
 	Last uint64 `json:"last"`
 	// Confirmed is the highest number that its writer has seen committed.
 	Confirmed uint64 `json:"confirmed,omitempty"`
 	RaisedIn  string `json:"raisedIn,omitempty"`
-	// Series has the numbers that its writer has seen committed. It is empty in a mark of release 0.8.0.
+	// Series has the numbers that its writer has seen committed. It is empty in a memo of release 0.8.0.
 	Series history `json:"series,omitempty"`
 }
 
-// New returns the book of a term, without the marks of earlier terms.
+// New returns the book of a term, without the memos of earlier terms.
 func New(term string) *Book { return &Book{term: term, counters: map[string]*counter{}} }
 
 func (b *Book) counter(name string) *counter {
@@ -86,12 +86,12 @@ func (b *Book) newID() string {
 	return fmt.Sprintf("%s/%d", b.term, b.serial)
 }
 
-// Inherit reads an entry with which the term begins. It ignores entries that are not marks of counters.
+// Inherit reads an entry with which the term begins. It ignores entries that are not memos of counters.
 func (b *Book) Inherit(id string, payload []byte) {
-	if name, mark, found := b.merge(id, payload); found {
+	if name, memo, found := b.merge(id, payload); found {
 		c := b.counters[name]
 		c.inherited = c.last
-		c.include(mark.Series)
+		c.include(memo.Series)
 	}
 }
 
@@ -102,32 +102,32 @@ func (c *counter) include(committed history) {
 
 // Adopt reads an entry of a returning node. If that node has committed numbers that this master or a predecessor has given too, it returns them.
 func (b *Book) Adopt(id string, payload []byte) (_ Overlap, overlaps bool) {
-	name, mark, found := b.merge(id, payload)
+	name, memo, found := b.merge(id, payload)
 	if !found {
 		return Overlap{}, false
 	}
-	c, theirs := b.counters[name], mark.Series
+	c, theirs := b.counters[name], memo.Series
 	if len(theirs) == 0 {
-		theirs = history{{First: c.inherited + 1, Last: mark.Confirmed}}
+		theirs = history{{First: c.inherited + 1, Last: memo.Confirmed}}
 	}
 	first, last := c.given.overlap(theirs)
-	c.include(mark.Series)
+	c.include(memo.Series)
 	return Overlap{name, first, last}, last != 0
 }
 
-func (b *Book) merge(id string, payload []byte) (name string, mark stored, found bool) {
-	rest, isMark := strings.CutPrefix(id, MarkPrefix)
-	if !isMark {
-		return "", mark, false
+func (b *Book) merge(id string, payload []byte) (name string, memo stored, found bool) {
+	rest, isMemo := strings.CutPrefix(id, MemoPrefix)
+	if !isMemo {
+		return "", memo, false
 	}
 	name, _, _ = strings.Cut(rest, "/")
 	c := b.counter(name)
-	if json.Unmarshal(payload, &mark) != nil || mark.Last > Max {
-		mark, c.damaged = stored{}, true
+	if json.Unmarshal(payload, &memo) != nil || memo.Last > Max {
+		memo, c.damaged = stored{}, true
 	}
-	c.last = max(c.last, mark.Last)
-	c.raisedIn, c.marks = append(c.raisedIn, mark.RaisedIn), append(c.marks, id)
-	return name, mark, true
+	c.last = max(c.last, memo.Last)
+	c.raisedIn, c.memos = append(c.raisedIn, memo.RaisedIn), append(c.memos, id)
+	return name, memo, true
 }
 
 // Ticket stands for a change of a counter. The change must have no effect until Unsaved returns no write for it.
@@ -169,8 +169,8 @@ func (b *Book) Raise(name string, next uint64) (Ticket, error) {
 	return Ticket{name, c.changes}, nil
 }
 
-// Write creates a mark. Once that is committed, and before a number is used, the caller replaces its payload by Confirmation, and releases the
-// marks in Replaces. A mark without the confirmation may never have been committed, so its last numbers do not count as given twice.
+// Write creates a memo. Once that is committed, and before a number is used, the caller replaces its payload by Confirmation, and releases the
+// memos in Replaces. A memo without the confirmation may never have been committed, so its last numbers do not count as given twice.
 type Write struct {
 	ID                    string
 	Payload, Confirmation []byte
@@ -187,15 +187,15 @@ func (b *Book) Unsaved(t Ticket) (_ Write, needed bool) {
 	if c.savedChanges >= t.change {
 		return Write{}, false
 	}
-	mark := stored{Last: c.last, Confirmed: c.committed.last(), Series: c.committed}
+	memo := stored{Last: c.last, Confirmed: c.committed.last(), Series: c.committed}
 	if b.doubt.isLiftedBy(c.raisedIn) {
-		mark.RaisedIn = b.doubt.ID
+		memo.RaisedIn = b.doubt.ID
 	}
-	w := Write{ID: MarkPrefix + t.name + "/" + b.newID(), Replaces: slices.Clone(c.marks), ticket: Ticket{t.name, c.changes}, given: c.given}
-	w.Payload, _ = json.Marshal(mark) // it has only numbers and texts
-	mark.Confirmed, mark.Series = w.given.last(), w.given
-	w.Confirmation, _ = json.Marshal(mark)
-	c.marks = append(c.marks, w.ID) // the mirror may get it even if the write fails
+	w := Write{ID: MemoPrefix + t.name + "/" + b.newID(), Replaces: slices.Clone(c.memos), ticket: Ticket{t.name, c.changes}, given: c.given}
+	w.Payload, _ = json.Marshal(memo) // it has only numbers and texts
+	memo.Confirmed, memo.Series = w.given.last(), w.given
+	w.Confirmation, _ = json.Marshal(memo)
+	c.memos = append(c.memos, w.ID) // the mirror may get it even if the write fails
 	return w, true
 }
 
@@ -203,7 +203,7 @@ func (b *Book) Unsaved(t Ticket) (_ Write, needed bool) {
 func (b *Book) Saved(w Write) {
 	c := b.counter(w.ticket.name)
 	c.committed, c.savedChanges = c.committed.with(w.given...), max(c.savedChanges, w.ticket.change)
-	c.marks = slices.DeleteFunc(c.marks, func(id string) bool { return slices.Contains(w.Replaces, id) })
+	c.memos = slices.DeleteFunc(c.memos, func(id string) bool { return slices.Contains(w.Replaces, id) })
 }
 
 // Status is the state of a counter.

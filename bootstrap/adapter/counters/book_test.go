@@ -95,9 +95,9 @@ func TestASkippedTermSuspendsOnce(t *testing.T) {
 
 func TestDamageSuspends(t *testing.T) {
 	b := counters.New("2:a")
-	b.Inherit(counters.MarkPrefix+"c/1:a/1", []byte("{"))
+	b.Inherit(counters.MemoPrefix+"c/1:a/1", []byte("{"))
 	if b.Status("c").Waits == "" || b.Status("other").Waits != "" {
-		t.Errorf("after a damaged mark: %+v and %+v", b.Status("c"), b.Status("other"))
+		t.Errorf("after a damaged memo: %+v and %+v", b.Status("c"), b.Status("other"))
 	}
 	if b.Begin(counters.Start{Doubt: "{"}) == "" || b.Status("other").Waits == "" {
 		t.Error("a damaged doubt counts as none")
@@ -122,10 +122,10 @@ func TestReturningMaster(t *testing.T) {
 
 // The second master may have found its mirror incomplete. The third can rule that out only by its record.
 func TestMasterThatEndsBeforeItsFirstWrite(t *testing.T) {
-	_, mark := take(t, counters.New("1:a"), 5)
+	_, memo := take(t, counters.New("1:a"), 5)
 	begin := func(term string, s counters.Start) (doubt string, waits bool) {
 		b := counters.New(term)
-		b.Inherit(mark.ID, mark.Payload)
+		b.Inherit(memo.ID, memo.Payload)
 		return b.Begin(s), b.Status("c").Waits != ""
 	}
 	recorded, waits := begin("2:b", counters.Start{Unproven: "1:a"})
@@ -142,10 +142,10 @@ func TestMasterThatEndsBeforeItsFirstWrite(t *testing.T) {
 	}
 }
 
-// continued returns the book of a term that has inherited a mark.
-func continued(term string, mark counters.Write) *counters.Book {
+// continued returns the book of a term that has inherited a memo.
+func continued(term string, memo counters.Write) *counters.Book {
 	b := counters.New(term)
-	b.Inherit(mark.ID, mark.Confirmation)
+	b.Inherit(memo.ID, memo.Confirmation)
 	return b
 }
 
@@ -161,7 +161,7 @@ func TestOverlapIsExact(t *testing.T) {
 	take(t, fresh, 20)
 	for name, test := range map[string]struct {
 		book        *counters.Book
-		mark        counters.Write
+		memo        counters.Write
 		first, last uint64
 	}{
 		"the later master":           {second, alone, 6, 7},
@@ -171,7 +171,7 @@ func TestOverlapIsExact(t *testing.T) {
 		"a predecessor":              {continued("4:a", rival), shared, 0, 0},
 		"a master that gave nothing": {continued("2:b", shared), alone, 0, 0},
 	} {
-		both, overlaps := test.book.Adopt(test.mark.ID, test.mark.Confirmation)
+		both, overlaps := test.book.Adopt(test.memo.ID, test.memo.Confirmation)
 		if overlaps != (test.last != 0) || overlaps && (both.First != test.first || both.Last != test.last) {
 			t.Errorf("%s: got %+v (%t), want %d to %d", name, both, overlaps, test.first, test.last)
 		}
@@ -220,8 +220,8 @@ func TestRaiseOutlastsASettledDoubt(t *testing.T) {
 	b := counters.New("2:b")
 	b.Begin(counters.Start{Setback: "first", Incomplete: true})
 	ticket, _ := b.Raise("c", 50)
-	mark, _ := b.Unsaved(ticket)
-	next := continued("3:a", mark)
+	memo, _ := b.Unsaved(ticket)
+	next := continued("3:a", memo)
 	next.Begin(counters.Start{Doubt: b.Settle(reunion.Evidence{Term: "2:b"})})
 	if next.Status("c").Waits != "" || next.Status("other").Waits == "" {
 		t.Errorf("got %+v and %+v", next.Status("c"), next.Status("other"))

@@ -72,7 +72,7 @@ func (b *Book) Begin(s Start) (text string) {
 	}
 	text = cmp.Or(b.Settle(s.Completed), text) // the doubt of an earlier term
 	mayBeStale := s.Unproven != "" && len(b.counters) > 0
-	if mayBeStale && b.doubt.Checked != s.Unproven && !b.hasMarkOf(s.Unproven) {
+	if mayBeStale && b.doubt.Checked != s.Unproven && !b.hasMemoOf(s.Unproven) {
 		text = b.Suspend("a master has stopped before it recorded whether its mirror was complete")
 	}
 	const incomplete = "a master has begun with an incomplete mirror"
@@ -92,10 +92,10 @@ func (b *Book) Begin(s Start) (text string) {
 	return text
 }
 
-// hasMarkOf reports whether a term has written a counter, which it does only after the result of Begin.
-func (b *Book) hasMarkOf(term string) bool {
+// hasMemoOf reports whether a term has written a counter, which it does only after the result of Begin.
+func (b *Book) hasMemoOf(term string) bool {
 	for name, c := range b.counters {
-		if slices.ContainsFunc(c.marks, func(id string) bool { return strings.HasPrefix(id, MarkPrefix+name+"/"+term+"/") }) {
+		if slices.ContainsFunc(c.memos, func(id string) bool { return strings.HasPrefix(id, MemoPrefix+name+"/"+term+"/") }) {
 			return true
 		}
 	}
@@ -108,7 +108,7 @@ func (b *Book) Suspend(reason string) (text string) {
 	return b.encodeDoubt()
 }
 
-// Settle ends the doubt that Start.Incomplete has caused in a term, and takes over that of the previous master. The caller has passed all marks
+// Settle ends the doubt that Start.Incomplete has caused in a term, and takes over that of the previous master. The caller has passed all memos
 // that this term lacked to the book. It returns the Start.Doubt for later terms, or "" if nothing has changed.
 func (b *Book) Settle(evidence reunion.Evidence) (text string) {
 	previous := b.doubt.Previous

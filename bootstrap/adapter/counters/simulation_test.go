@@ -19,19 +19,19 @@ type flaw string
 
 const (
 	usesBeforeCommit  flaw = "a number is used before its commit"
-	releasesFirst     flaw = "old marks are released before the new one exists"
+	releasesFirst     flaw = "old memos are released before the new one exists"
 	ignoresIncomplete flaw = "an incomplete mirror is ignored"
 	ignoresSetbacks   flaw = "a restore is ignored"
 	forgetsDoubt      flaw = "the doubt is not committed"
 )
 
-// mirror has the committed marks.
+// mirror has the committed memos.
 type mirror struct {
-	marks map[string][]byte
+	memos map[string][]byte
 	doubt string
 }
 
-func (m mirror) clone() mirror { return mirror{maps.Clone(m.marks), m.doubt} }
+func (m mirror) clone() mirror { return mirror{maps.Clone(m.memos), m.doubt} }
 
 // request is a change of a counter that waits for the mirror. count is 0 for a raise.
 type request struct {
@@ -53,7 +53,7 @@ type world struct {
 	flaw   flaw
 	terms  int
 	master *master
-	// cutOff is the previous master. It commits nothing, but may return with its marks.
+	// cutOff is the previous master. It commits nothing, but may return with its memos.
 	cutOff         *master
 	mirror, backup mirror
 	setback        string
@@ -68,8 +68,8 @@ func names() []string { return []string{"invoices", "edi"} }
 func (w *world) takeOver(incomplete bool) {
 	w.terms++
 	w.cutOff, w.master = w.master, &master{book: counters.New(fmt.Sprintf("%d:n", w.terms))}
-	for _, id := range slices.Sorted(maps.Keys(w.mirror.marks)) {
-		w.master.book.Inherit(id, w.mirror.marks[id])
+	for _, id := range slices.Sorted(maps.Keys(w.mirror.memos)) {
+		w.master.book.Inherit(id, w.mirror.memos[id])
 	}
 	start := counters.Start{Doubt: w.mirror.doubt, Incomplete: incomplete && w.flaw != ignoresIncomplete}
 	if w.flaw != ignoresSetbacks {
@@ -161,7 +161,7 @@ func (w *world) deliver() {
 	m.writes = slices.Delete(m.writes, i, i+1)
 	release := func() {
 		for _, id := range write.Replaces {
-			delete(w.mirror.marks, id)
+			delete(w.mirror.memos, id)
 		}
 	}
 	if w.flaw == releasesFirst {
@@ -170,13 +170,13 @@ func (w *world) deliver() {
 	if w.IntN(8) == 0 {
 		return
 	}
-	w.mirror.marks[write.ID] = write.Payload
+	w.mirror.memos[write.ID] = write.Payload
 	if w.IntN(8) == 0 {
 		return
 	}
 	m.book.Saved(write)
 	if w.IntN(8) > 0 {
-		w.mirror.marks[write.ID] = write.Confirmation
+		w.mirror.memos[write.ID] = write.Confirmation
 		release()
 	}
 }
@@ -186,7 +186,7 @@ func (w *world) adopt() error {
 		return nil
 	}
 	for _, write := range w.cutOff.writes {
-		w.mirror.marks[write.ID] = write.Payload
+		w.mirror.memos[write.ID] = write.Payload
 		if both, overlaps := w.master.book.Adopt(write.ID, write.Payload); overlaps {
 			return fmt.Errorf("a false report of two masters: %+v", both)
 		}
@@ -220,7 +220,7 @@ func (w *world) step() error {
 
 func simulate(seed uint64, broken flaw) (given int, _ error) {
 	w := &world{
-		Rand: rand.New(rand.NewPCG(seed, 1)), flaw: broken, mirror: mirror{marks: map[string][]byte{}},
+		Rand: rand.New(rand.NewPCG(seed, 1)), flaw: broken, mirror: mirror{memos: map[string][]byte{}},
 		given: map[string]map[uint64]bool{}, suspended: map[string]bool{},
 	}
 	for _, name := range names() {

@@ -75,7 +75,7 @@ type (
 		effect
 		Key, Text string
 	}
-	// ForgetCorrection removes the mark of a correction from the mirror, because the entry has the corrected message now.
+	// ForgetCorrection removes the memo of a correction from the mirror, because the entry has the corrected message now.
 	ForgetCorrection struct{ effect }
 	// RemoveStored removes the message from the failed-message store.
 	RemoveStored struct{ effect }
@@ -135,7 +135,7 @@ const (
 	SpanWork Span = 1 << iota
 	// SpanProduce lasts while the batches go to one producer.
 	SpanProduce
-	// SpanTrial lasts while a component works on a message that may crash nodes. The mirror has a mark of it meanwhile.
+	// SpanTrial lasts while a component works on a message that may crash nodes. The mirror has a memo of it meanwhile.
 	SpanTrial
 )
 

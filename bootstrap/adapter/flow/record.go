@@ -18,7 +18,7 @@ type Record struct {
 	Parts int
 	// Suspect says that the message may be what crashes nodes. Retrial says that the last master crashed during its ProvisionalTrial.
 	Suspect, Retrial bool
-	// Correction is not 0 if the payload is that of an operator's correction, which the mirror has as a mark. It identifies the edit.
+	// Correction is not 0 if the payload is that of an operator's correction, which the mirror has as a memo. It identifies the edit.
 	Correction int64
 	// Ticket is that of the Envelope in the payload. Unbegun is set if the message has only waited for its turn so far.
 	Ticket  record.Ticket

@@ -153,7 +153,7 @@ func (s *separation) reportTo(parent *Message) Outcome {
 	parent.expose(ports.InDoubt)
 	if end.Outcome.Kind == OnError && s.entry.stage.isMirrored() {
 		parent.children.diverted = append(parent.children.diverted, s.id)
-		parent.finishParts(true) // a mark replaces its entry, so that no master gives it to the on-error again
+		parent.finishParts(true) // a memo replaces its entry, so that no master gives it to the on-error again
 	}
 	return end.Outcome
 }
@@ -165,7 +165,7 @@ func (m *Message) isInterruptedPart() bool {
 }
 
 // finishParts records the parts that an on-error has taken as done. Until the mirror has their parent without them, the next master
-// needs their marks or their entries to leave them out.
+// needs their memos or their entries to leave them out.
 func (m *Message) finishParts(contained bool) {
 	if len(m.children.diverted) > 0 {
 		m.emit(FinishParts{IDs: m.children.diverted, Contained: contained})

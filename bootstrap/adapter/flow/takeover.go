@@ -80,14 +80,14 @@ func RepairPart(part *Record, id record.PartID, parent *ports.Entry) (whole bool
 }
 
 // A poison message crashes every node that takes it over. A message is suspect when several masters have ended while they had it, and
-// none recorded progress. A suspect is on trial whenever a component works on it: the mirror then has a mark, and no other suspect is on
-// trial. A new master that finds the mark holds the message for an operator.
+// none recorded progress. A suspect is on trial whenever a component works on it: the mirror then has a memo, and no other suspect is on
+// trial. A new master that finds the memo holds the message for an operator.
 
 // PoisonReason ends the reason for which such a message is held.
 const PoisonReason = "it may be what ends them"
 
-// ProvisionalTrial begins the text of a mark that does not suffice to hold its message. The trials of many messages take so long that a
-// crash with another cause can interrupt one. The next master repeats that trial with a final mark.
+// ProvisionalTrial begins the text of a memo that does not suffice to hold its message. The trials of many messages take so long that a
+// crash with another cause can interrupt one. The next master repeats that trial with a final memo.
 const ProvisionalTrial = "in a group: "
 
 // IsSuspect reports whether a message may be poison: by the workflow's max-takeovers, or because it was held for that reason before.

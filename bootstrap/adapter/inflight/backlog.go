@@ -15,7 +15,7 @@ type backlog struct {
 	families []uint64
 	// filter has a bit for each family, which spares most ids the search. A map would take too long to build.
 	filter []uint64
-	// searches counts those of families. Many of them, as for the marks of the messages, use sorted instead.
+	// searches counts those of families. Many of them, as for the memos of the messages, use sorted instead.
 	searches atomic.Int64
 	sorted   func() []uint64
 	counts   map[string]uint64

@@ -139,19 +139,19 @@ func (t *Table) HasSplits(id string) (splits, forOperator bool) {
 	return splits, forOperator
 }
 
-// AddSplitMark notes that the mirror has a mark for a part. It returns false if the parent has no splits any more.
-func (t *Table) AddSplitMark(id string) (needed bool) {
+// AddSplitMemo notes that the mirror has a memo for a part. It returns false if the parent has no splits any more.
+func (t *Table) AddSplitMemo(id string) (needed bool) {
 	part, _ := record.ParsePartID(id)
 	t.editKnown(part.Parent, func(r *row) {
 		if needed = len(r.splits) > 0; needed {
-			r.splitMarks = append(r.splitMarks, id)
+			r.splitMemos = append(r.splitMemos, id)
 		}
 	})
 	return needed
 }
 
-// ForgetSplits forgets the parts of a message that has ended, and returns the ids of those that have a mark.
-func (t *Table) ForgetSplits(id string) (marked []string) {
-	t.editKnown(id, func(r *row) { marked, r.splits, r.splitMarks = r.splitMarks, nil, nil })
-	return marked
+// ForgetSplits forgets the parts of a message that has ended, and returns the ids of those that have a memo.
+func (t *Table) ForgetSplits(id string) (withMemo []string) {
+	t.editKnown(id, func(r *row) { withMemo, r.splits, r.splitMemos = r.splitMemos, nil, nil })
+	return withMemo
 }

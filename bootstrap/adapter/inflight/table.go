@@ -48,9 +48,9 @@ type row struct {
 	standing *standing
 	// deliveries are open until an operator decides about the message, or their workflow stops.
 	deliveries []delivery
-	// splits are its split-off parts, and splitMarks the ids of those that have a mark in the mirror.
+	// splits are its split-off parts, and splitMemos the ids of those that have a memo in the mirror.
 	splits     flow.Splits
-	splitMarks []string
+	splitMemos []string
 	// undelivered says that the message was in flight when the term began, and no source has delivered it since. It may be done by now.
 	undelivered bool
 	tallied     tallied

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// MarkPrefix begins the ids of the marks. The id of a workflow, a slash and the name of a piece follow.
-	MarkPrefix = "understudy//changes/"
+	// MemoPrefix begins the ids of the memos. The id of a workflow, a slash and the name of a piece follow.
+	MemoPrefix = "understudy//changes/"
 	// idPrefix begins the id of each change. It has no path, so that the state can move to another workflow.
 	idPrefix = "change-"
 )
@@ -26,17 +26,17 @@ var changeID = regexp.MustCompile(`^` + idPrefix + `[a-z2-7]{16}-[0-9]+$`)
 // IsChange reports whether a message is a change.
 func IsChange(messageID string) bool { return changeID.MatchString(messageID) }
 
-func parseMark(id string) (workflow, piece string, ok bool) {
-	rest, ok := strings.CutPrefix(id, MarkPrefix)
+func parseMemo(id string) (workflow, piece string, ok bool) {
+	rest, ok := strings.CutPrefix(id, MemoPrefix)
 	workflow, piece, _ = strings.Cut(rest, "/")
 	return workflow, piece, ok
 }
 
-// DoubtMark returns the id of an empty mark that makes every key unsure, in the state to which another mark belongs. ok is false for the
+// DoubtMemo returns the id of an empty memo that makes every key unsure, in the state to which another memo belongs. ok is false for the
 // id of anything else.
-func DoubtMark(id string) (doubt string, ok bool) {
-	workflow, _, ok := parseMark(id)
-	return MarkPrefix + workflow + "/doubt", ok
+func DoubtMemo(id string) (doubt string, ok bool) {
+	workflow, _, ok := parseMemo(id)
+	return MemoPrefix + workflow + "/doubt", ok
 }
 
 // unique returns 80 random bits as text.
@@ -46,7 +46,7 @@ func unique() string { return strings.ToLower(rand.Text()[:16]) }
 type Engine interface {
 	// Identities returns those of the workflows that have the setting changes now.
 	Identities() map[string]baseline.Identity
-	// Put creates a mark, and Delete removes marks in their order. Both return when that is committed, and may be repeated.
+	// Put creates a memo, and Delete removes memos in their order. Both return when that is committed, and may be repeated.
 	Put(ctx context.Context, id string, data []byte) error
 	Delete(ctx context.Context, ids []string) error
 	// Waiting returns the ids of the changes that wait in a workflow.
@@ -70,9 +70,9 @@ type Set struct {
 // New returns a set without any state.
 func New(engine Engine) *Set { return &Set{engine: engine, states: map[string]*State{}} }
 
-// Inherit takes a mark that another master has written. It ignores the marks of other packages.
+// Inherit takes a memo that another master has written. It ignores the memos of other packages.
 func (s *Set) Inherit(id string, data []byte) {
-	if workflow, piece, ok := parseMark(id); ok {
+	if workflow, piece, ok := parseMemo(id); ok {
 		s.Of(workflow).inherit(piece, data)
 	}
 }

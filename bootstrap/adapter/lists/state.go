@@ -184,7 +184,7 @@ func (s *State) inTurn(ctx context.Context, do func() error) error {
 }
 
 func (s *State) write(ctx context.Context) error {
-	engine, prefix := s.set.engine, MarkPrefix+s.workflow+"/"
+	engine, prefix := s.set.engine, MemoPrefix+s.workflow+"/"
 	for len(s.unwritten) > 0 {
 		var deleted []string
 		for _, w := range s.unwritten {

@@ -22,7 +22,7 @@ type Run struct {
 	// InFlight is what the mirror held when the term was sealed, except for Backlog, which may be nil.
 	InFlight []Entry
 	Backlog  *Backlog
-	// Stopped are workflows that must not start, in addition to those that have a mark in InFlight.
+	// Stopped are workflows that must not start, in addition to those that have a memo in InFlight.
 	Stopped []string
 	// Finished reports whether the mirror remembers a message as done, and changes nothing. nil means that it remembers none.
 	Finished func(ctx context.Context, messageID string) (bool, error)

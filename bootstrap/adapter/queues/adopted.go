@@ -12,7 +12,7 @@ import (
 // This file keeps the cluster.AdoptedNote of the members that only a returning master had, or that an adopted message has written.
 
 func (q *queue) noteID(key groups.Key) string {
-	return cluster.NoteMark(memberID(q.name, key), cluster.AdoptedNote)
+	return cluster.NoteMemo(memberID(q.name, key), cluster.AdoptedNote)
 }
 
 // inheritAdoption appends the change that gives a new member the note of the message that writes it, if that has one.
@@ -25,13 +25,13 @@ func (s *Set) inheritAdoption(ops []cluster.Op, q *queue, m *groups.Member) []cl
 		return ops
 	}
 	q.adopted[m.Key] = note
-	return append(ops, ports.NewMark(q.noteID(m.Key), note))
+	return append(ops, ports.NewMemo(q.noteID(m.Key), note))
 }
 
 // adoptedMember returns the id of the member whose cluster.AdoptedNote has this id, or "".
 func adoptedMember(id string) string {
-	if mark := record.ParseMark(id); mark.Key == cluster.AdoptedNote && cluster.IsMember(mark.MessageID) {
-		return mark.MessageID
+	if memo := record.ParseMemo(id); memo.Key == cluster.AdoptedNote && cluster.IsMember(memo.MessageID) {
+		return memo.MessageID
 	}
 	return ""
 }

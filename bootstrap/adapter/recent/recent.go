@@ -1,7 +1,7 @@
 // Package recent remembers the requests without an id that the workflows have received in the last five minutes, so that an equal one can
 // be marked as a possible duplicate. It is pure: its caller commits each [Write] to the mirror.
 //
-// A request takes 9 bytes in a page, which is a mark of the mirror. While a request is in flight, its envelope has its digest too, so the
+// A request takes 9 bytes in a page, which is a memo of the mirror. While a request is in flight, its envelope has its digest too, so the
 // page is needed only by the commit that ends the request. One write then covers all requests under way, and none waits for a further commit.
 package recent
 
@@ -19,8 +19,8 @@ const (
 	Period = 5 * time.Minute
 	// Limit is the number of requests that all workflows together remember. The workflow with the most makes room.
 	Limit = 500_000
-	// MarkPrefix is followed by a text without spaces that no other page has, a space, and the id of a workflow.
-	MarkPrefix = "understudy//recent/"
+	// MemoPrefix is followed by a text without spaces that no other page has, a space, and the id of a workflow.
+	MemoPrefix = "understudy//recent/"
 )
 
 // A page begins with its time in Unix seconds. Each entry is a digest, and the seconds since that time.
@@ -108,7 +108,7 @@ func (r *Requests) workflow(id string) *workflow {
 
 // Inherit reads an entry that another master has written, and reports whether it is a page. A damaged page is removed.
 func (r *Requests) Inherit(id string, payload []byte) bool {
-	rest, isPage := strings.CutPrefix(id, MarkPrefix)
+	rest, isPage := strings.CutPrefix(id, MemoPrefix)
 	if !isPage {
 		return false
 	}
@@ -138,7 +138,7 @@ func (r *Requests) Add(workflowID string, digest uint64, now time.Time) (previou
 	w := r.workflow(workflowID)
 	if w.open == nil || !w.open.hasRoomAt(at) {
 		r.serial++
-		w.open = &page{id: fmt.Sprintf("%s%x-%d %s", MarkPrefix, r.term, r.serial, workflowID), data: binary.BigEndian.AppendUint64(nil, uint64(at))}
+		w.open = &page{id: fmt.Sprintf("%s%x-%d %s", MemoPrefix, r.term, r.serial, workflowID), data: binary.BigEndian.AppendUint64(nil, uint64(at))}
 		w.pages = append(w.pages, w.open)
 	}
 	p := w.open
@@ -194,7 +194,7 @@ func (r *Requests) remove(w *workflow, p *page) {
 	}
 }
 
-// Expire removes the pages whose requests are all from before cutoff. It returns the ids of the marks that are no longer needed, and the
+// Expire removes the pages whose requests are all from before cutoff. It returns the ids of the memos that are no longer needed, and the
 // workflows that have lost later requests since the last call, for lack of room.
 func (r *Requests) Expire(cutoff time.Time) (obsolete, crowded []string) {
 	isOld := func(at int64) bool { return time.Unix(at, 0).Before(cutoff) }
@@ -224,7 +224,7 @@ func (r *Requests) Expire(cutoff time.Time) (obsolete, crowded []string) {
 	return obsolete, crowded
 }
 
-// Write gives the mirror a page. Create is set if the mirror may lack its mark, and Replace if the mirror may have it.
+// Write gives the mirror a page. Create is set if the mirror may lack its memo, and Replace if the mirror may have it.
 type Write struct {
 	ID              string
 	Payload         []byte

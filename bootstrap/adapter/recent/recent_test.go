@@ -130,7 +130,7 @@ func FuzzInherit(f *testing.F) {
 	f.Add(make([]byte, 26))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		r := recent.New("2:n", 1)
-		r.Inherit(recent.MarkPrefix+"1 w", payload)
+		r.Inherit(recent.MemoPrefix+"1 w", payload)
 		r.Add("w", 1, start())
 		if _, found := r.Add("w", 1, start()); !found && len(payload) == 0 {
 			t.Error("a damaged page hides later requests")

@@ -9,8 +9,8 @@
 //	the place in the order of a key     the envelope                             ticket.go
 //	the result for a repeat             the receipt of the entry                 receipt.go
 //	the place of a split-off part       its id and its metadata                  id.go
-//	trials, corrections, ended parts    marks, which are entries of their own    marks.go
-//	returns, writers, accepted parts    notes, which are marks of a message      notes.go
+//	trials, corrections, ended parts    memos, which are entries of their own    memos.go
+//	returns, writers, accepted parts    notes, which are memos of a message      notes.go
 package record
 
 import (

@@ -15,14 +15,14 @@ func TakeoversSinceProgress(entries []ports.Entry) map[string]int {
 	pages := map[string]map[int]string{} // by message, and by the takeovers since they were written
 	for i := range entries {
 		e := &entries[i]
-		mark := ParseMark(e.MessageID)
-		if !strings.HasPrefix(mark.Key, progressPrefix) {
+		memo := ParseMemo(e.MessageID)
+		if !strings.HasPrefix(memo.Key, progressPrefix) {
 			continue
 		}
-		if pages[mark.MessageID] == nil {
-			pages[mark.MessageID] = map[int]string{}
+		if pages[memo.MessageID] == nil {
+			pages[memo.MessageID] = map[int]string{}
 		}
-		pages[mark.MessageID][e.Takeovers] += string(e.Payload)
+		pages[memo.MessageID][e.Takeovers] += string(e.Payload)
 	}
 	since := map[string]int{}
 	for id, byAge := range pages {

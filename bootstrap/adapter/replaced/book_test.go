@@ -58,7 +58,7 @@ func (m *master) takeOver(t *testing.T) {
 	var pages []replaced.Page
 	var waiters []replaced.Waiter
 	for number, text := range m.pages {
-		workflow, page, ok := replaced.ParsePage(&ports.Entry{Entry: cluster.Entry{MessageID: replaced.PageMark("w", number), Payload: []byte(text)}})
+		workflow, page, ok := replaced.ParsePage(&ports.Entry{Entry: cluster.Entry{MessageID: replaced.PageMemo("w", number), Payload: []byte(text)}})
 		if !ok || workflow != "w" {
 			t.Fatalf("the page %s cannot be read", text)
 		}

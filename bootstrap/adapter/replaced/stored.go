@@ -15,19 +15,19 @@ import (
 const (
 	// NoteKey is the key of the note that holds the Waiter of a message.
 	NoteKey = "(replaces)"
-	// markPrefix is followed by the id of a workflow and the number of a page.
-	markPrefix = "understudy//replaced/"
+	// memoPrefix is followed by the id of a workflow and the number of a page.
+	memoPrefix = "understudy//replaced/"
 	digestSize = 8
 )
 
-// PageMark returns the id of the mark that holds a page.
-func PageMark(workflow string, number int64) string {
-	return markPrefix + workflow + "/" + strconv.FormatInt(number, 10)
+// PageMemo returns the id of the memo that holds a page.
+func PageMemo(workflow string, number int64) string {
+	return memoPrefix + workflow + "/" + strconv.FormatInt(number, 10)
 }
 
 // ParsePage reads an entry of the mirror. ok is false unless it is an undamaged page.
 func ParsePage(e *ports.Entry) (workflow string, p Page, ok bool) {
-	rest, isPage := strings.CutPrefix(e.MessageID, markPrefix)
+	rest, isPage := strings.CutPrefix(e.MessageID, memoPrefix)
 	if !isPage || json.Unmarshal(e.Payload, &p) != nil {
 		return "", Page{}, false
 	}

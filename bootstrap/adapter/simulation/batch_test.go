@@ -54,7 +54,7 @@ func partsOf(batches ...ports.Batch) (parts []part) {
 	return parts
 }
 
-// partsIn returns no parts for the text of a mark.
+// partsIn returns no parts for the text of a memo.
 func partsIn(payload []byte) []part {
 	batches, _ := message.Codec{}.Unmarshal(payload)
 	return partsOf(batches...)

@@ -28,7 +28,7 @@ func (c checker) checkEnd() {
 	defer c.lock()()
 	for _, e := range c.mirror.table.Entries() {
 		catchUp := e.MessageID == ports.MemoryPrefix+"restore" && !c.repeatsUntil.IsZero() // it shows later masters how far a restore has caught up
-		transient := e.MessageID == cluster.TransientMark+"w" && c.Source == socket
+		transient := e.MessageID == cluster.TransientMemo+"w" && c.Source == socket
 		if !catchUp && !transient {
 			c.violate("progress: the mirror still has %s", e.MessageID)
 		}

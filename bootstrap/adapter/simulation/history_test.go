@@ -167,7 +167,7 @@ func (m *master) noteStart() {
 	w.starts++
 	m.opened = true
 	for _, e := range w.mirror.table.Entries() {
-		if !ports.IsMark(e.MessageID) && e.State != cluster.EntryHeld {
+		if !ports.IsMemo(e.MessageID) && e.State != cluster.EntryHeld {
 			w.note(interrupted, e.MessageID)
 		}
 	}

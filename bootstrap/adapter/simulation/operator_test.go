@@ -275,5 +275,5 @@ func (o operator) settle() {
 		}
 		time.Sleep(70 * time.Second)
 	}
-	time.Sleep(2 * time.Second) // marks are removed within this time
+	time.Sleep(2 * time.Second) // memos are removed within this time
 }

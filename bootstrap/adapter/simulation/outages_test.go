@@ -57,7 +57,7 @@ func (o operator) takeBackup() {
 		b.mirror.append(e.Position.Term, e.Op)
 	}
 	for _, e := range o.mirror.table.Entries() {
-		if !ports.IsMark(e.MessageID) {
+		if !ports.IsMemo(e.MessageID) {
 			b.mirror.append(o.master.term, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID, Time: e.Changed})
 		}
 		if e.State == cluster.EntryHeld {

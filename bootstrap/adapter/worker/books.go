@@ -154,7 +154,7 @@ func (s *Books) forget(id string) {
 	if open := s.opener(w.Workflow); open != nil {
 		open().edit(func(content *replaced.Book) { content.Forget(id) })
 	}
-	s.term.sendMarks(s.term.notes.change(nil, id, replaced.NoteKey, ""))
+	s.term.sendMemos(s.term.notes.change(nil, id, replaced.NoteKey, ""))
 	s.term.notes.put(id, replaced.NoteKey, "")
 }
 
@@ -163,7 +163,7 @@ func (b *book) edit(change func(*replaced.Book)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	change(b.content)
-	b.term.sendMarks(b.takeChangesLocked())
+	b.term.sendMemos(b.takeChangesLocked())
 }
 
 // commit is edit that waits for the mirror, if there are changes.
@@ -173,7 +173,7 @@ func (b *book) commit(change func(*replaced.Book)) {
 	change(b.content)
 	ops := b.takeChangesLocked()
 	if t, last := b.term, len(ops)-1; last >= 0 && !t.Unmirrored {
-		t.sendMarks(ops[:last])
+		t.sendMemos(ops[:last])
 		_, _ = t.Writer(t.Log).Try(t.Work, ops[last]) // if that is halted, so is the message
 	}
 }
@@ -188,15 +188,15 @@ func (b *book) takeChangesLocked() (ops []cluster.Op) {
 				b.term.EndPostponement(c.Message)
 			}
 		case c.Text == "":
-			ops = append(ops, ports.Change(cluster.OpReleased, replaced.PageMark(b.workflow, c.Page)))
+			ops = append(ops, ports.Change(cluster.OpReleased, replaced.PageMemo(b.workflow, c.Page)))
 		case b.term.Understood() >= component.FormatUniform: // an older master would never remove it
-			ops = append(ops, ports.NewMark(replaced.PageMark(b.workflow, c.Page), c.Text))
+			ops = append(ops, ports.NewMemo(replaced.PageMemo(b.workflow, c.Page), c.Text))
 		}
 	}
 	return ops
 }
 
-func (t *Term) sendMarks(ops []cluster.Op) {
+func (t *Term) sendMemos(ops []cluster.Op) {
 	if t.Unmirrored {
 		return
 	}

@@ -107,10 +107,10 @@ func (c *CacheKeys) send(ctx context.Context) func() ports.CommitResult {
 	writes := c.table.Unsaved()
 	c.mu.Unlock()
 	var commits []ports.Committed
-	for some := range slices.Chunk(writes, marksPerCommit/2) {
+	for some := range slices.Chunk(writes, memosPerCommit/2) {
 		ops := make([]cluster.Op, 0, 2*len(some))
 		for _, w := range some {
-			ops = append(ops, ports.NewMark(w.ID, ""), ports.Stepped(w.ID, "written", w.Payload))
+			ops = append(ops, ports.NewMemo(w.ID, ""), ports.Stepped(w.ID, "written", w.Payload))
 		}
 		if !c.term.Unmirrored {
 			commits = append(commits, c.term.Mirror.Commit(ctx, ops))
@@ -131,7 +131,7 @@ func (c *CacheKeys) send(ctx context.Context) func() ports.CommitResult {
 
 // save implements ports.CacheKeys.Save.
 func (c *CacheKeys) save(ctx context.Context, writer Writer) error {
-	r, err := writer.repeat(ctx, new(ports.NewMark(cachekeys.MarkPrefix, "")), func() ports.CommitResult { return c.send(ctx)() })
+	r, err := writer.repeat(ctx, new(ports.NewMemo(cachekeys.MemoPrefix, "")), func() ports.CommitResult { return c.send(ctx)() })
 	if err = cmp.Or(err, r.Err); err != nil {
 		return fmt.Errorf("the mirror has not recorded the keys of the cache: %w", err)
 	}
@@ -160,6 +160,6 @@ func (c *CacheKeys) expire() {
 					"cache", label, "max-keys", cachekeys.MaxKeys, "max-bytes", cachekeys.MaxBytes)
 			}
 		}
-		t.releaseMarks(obsolete)
+		t.releaseMemos(obsolete)
 	}
 }

@@ -102,10 +102,10 @@ func (c *Counters) lockOf(name string) chan struct{} {
 	return c.writing[name]
 }
 
-// commit releases the old marks only after the mirror has accepted the new one: a full mirror refuses a mark, and accepts a release.
+// commit releases the old memos only after the mirror has accepted the new one: a full mirror refuses a memo, and accepts a release.
 func (c *Counters) commit(ctx context.Context, write counters.Write) error {
 	writer := c.term.Writer(c.term.Log)
-	result, err := writer.Write(ctx, ports.NewMark(write.ID, string(write.Payload)))
+	result, err := writer.Write(ctx, ports.NewMemo(write.ID, string(write.Payload)))
 	switch {
 	case err != nil:
 		return err

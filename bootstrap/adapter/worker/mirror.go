@@ -81,10 +81,10 @@ func (w Writer) Send(ctx context.Context, ops ...cluster.Op) error {
 	return err
 }
 
-// Mark creates a mark, or replaces its text.
-func (w Writer) Mark(ctx context.Context, id, text string) (refused, err error) {
-	r, err := w.repeat(ctx, new(ports.NewMark(id, "")), func() ports.CommitResult {
-		return ports.CommitResult{Err: ports.WriteMark(ctx, w.mirror, id, text)}
+// WriteMemo creates a memo, or replaces its text.
+func (w Writer) WriteMemo(ctx context.Context, id, text string) (refused, err error) {
+	r, err := w.repeat(ctx, new(ports.NewMemo(id, "")), func() ports.CommitResult {
+		return ports.CommitResult{Err: ports.WriteMemo(ctx, w.mirror, id, text)}
 	})
 	return r.Err, err
 }
@@ -146,17 +146,17 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 }
 
 // InsertFailed is Insert and HoldFailed for a message that only the store has. After an error other than a refusal, the entry may be
-// incomplete, and its mark stays for the next master.
+// incomplete, and its memo stays for the next master.
 func (w Writer) InsertFailed(ctx context.Context, e ports.Entry) (done, mirrored bool, err error) {
-	mark := record.InsertionMark(&e)
-	if _, err := w.Insert(ctx, mark, false); err != nil {
+	memo := record.InsertionMemo(&e)
+	if _, err := w.Insert(ctx, memo, false); err != nil {
 		return false, false, err
 	}
 	if done, err = w.Insert(ctx, e, false); err == nil && !done {
 		mirrored, err = w.HoldFailed(ctx, e.MessageID, flow.HoldFailed{Reason: e.Reason})
 	}
 	if err == nil || errors.Is(err, ports.ErrRefused) {
-		err = cmp.Or(w.Release(ctx, mark.MessageID), err)
+		err = cmp.Or(w.Release(ctx, memo.MessageID), err)
 	}
 	return done, mirrored, err
 }

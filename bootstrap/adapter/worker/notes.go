@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// noteTable has the ports.Notes of the messages of a term. Each note is a mark in the mirror. A split-off part reads the notes of its
+// noteTable has the ports.Notes of the messages of a term. Each note is a memo in the mirror. A split-off part reads the notes of its
 // ancestors until it writes its own, so these are kept until the part has finished too.
 type noteTable struct {
 	mu        sync.Mutex
@@ -70,13 +70,13 @@ func (n *noteTable) reserve(id, key string) (known bool) {
 
 // change appends the changes of the mirror that set a note.
 func (n *noteTable) change(ops []cluster.Op, id, key, text string) []cluster.Op {
-	switch mark, known := record.NoteMark(id, key), n.reserve(id, key); {
+	switch memo, known := record.NoteMemo(id, key), n.reserve(id, key); {
 	case text == "":
-		return append(ops, ports.Change(cluster.OpReleased, mark))
+		return append(ops, ports.Change(cluster.OpReleased, memo))
 	case known:
-		return append(ops, ports.NewMark(mark, text), ports.Stepped(mark, "written", []byte(text)))
+		return append(ops, ports.NewMemo(memo, text), ports.Stepped(memo, "written", []byte(text)))
 	default:
-		return append(ops, ports.NewMark(mark, text))
+		return append(ops, ports.NewMemo(memo, text))
 	}
 }
 
@@ -139,7 +139,7 @@ func (n *noteTable) keepFor(id string) {
 func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	finished = map[string]bool{}
 	for i := range entries {
-		if m := record.ParseMark(entries[i].MessageID); m.Prefix == ports.NotePrefix {
+		if m := record.ParseMemo(entries[i].MessageID); m.Prefix == ports.NotePrefix {
 			t.notes.put(m.MessageID, m.Key, string(entries[i].Payload))
 			finished[m.MessageID] = true
 		}
@@ -152,8 +152,8 @@ func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	return finished
 }
 
-// forget removes the notes that only a finished message has read, and returns the changes that remove their marks.
-func (n *noteTable) forget(id string) (marks []cluster.Op) {
+// forget removes the notes that only a finished message has read, and returns the changes that remove their memos.
+func (n *noteTable) forget(id string) (memos []cluster.Op) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.returns, id)
@@ -162,23 +162,23 @@ func (n *noteTable) forget(id string) (marks []cluster.Op) {
 		if delete(set.readers, id); set.readers != nil && len(set.readers) == 0 {
 			delete(n.byMessage, owner)
 			for _, key := range slices.Sorted(maps.Keys(set.texts)) {
-				marks = append(marks, ports.Change(cluster.OpReleased, record.NoteMark(owner, key)))
+				memos = append(memos, ports.Change(cluster.OpReleased, record.NoteMemo(owner, key)))
 			}
 		}
 	}
-	return marks
+	return memos
 }
 
 // ForgetNotes removes the notes that only these finished messages have read. If the mirror keeps any, the next term removes them.
 func (t *Term) ForgetNotes(ids ...string) {
-	var marks []cluster.Op
+	var memos []cluster.Op
 	for _, id := range ids {
 		t.Books.forget(id)
 		t.EndPostponement(id)
-		marks = append(marks, t.notes.forget(id)...)
+		memos = append(memos, t.notes.forget(id)...)
 	}
-	if len(marks) > 0 {
-		t.Mirror.Commit(t.Work, marks)
+	if len(memos) > 0 {
+		t.Mirror.Commit(t.Work, memos)
 	}
 }
 

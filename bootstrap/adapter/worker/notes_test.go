@@ -10,7 +10,7 @@ import (
 
 func TestInheritedNotesLastAsLongAsTheirReaders(t *testing.T) {
 	var entries []ports.Entry
-	for _, id := range []string{record.NoteMark("done", "k"), record.NoteMark("open", "k"), record.NoteMark("split", "k"), "open", "split!1.1", "split!1.2"} {
+	for _, id := range []string{record.NoteMemo("done", "k"), record.NoteMemo("open", "k"), record.NoteMemo("split", "k"), "open", "split!1.1", "split!1.2"} {
 		entries = append(entries, ports.Entry{Entry: cluster.Entry{MessageID: id, Payload: []byte("branch")}})
 	}
 	term := &Term{}

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
-// marksPerCommit bounds a commit of many small marks, such as the notes of a message with many parts.
-const marksPerCommit = 2000
+// memosPerCommit bounds a commit of many small memos, such as the notes of a message with many parts.
+const memosPerCommit = 2000
 
 // stepNumbers implements ports.Numbers for one call of a service. Each number is a note of the message, so every later attempt finds it,
 // wherever that attempt begins. The counter is committed before the note, and the note before the number is used.
@@ -70,7 +70,7 @@ func (s *stepNumbers) Assign(ctx context.Context, counter string, parts []string
 		numbers[i] = first + uint64(n)
 		notes[n] = ports.Note{Of: messageNotes{t}, Key: keys[i], Text: strconv.FormatUint(numbers[i], 10)}
 	}
-	for some := range slices.Chunk(notes, marksPerCommit) {
+	for some := range slices.Chunk(notes, memosPerCommit) {
 		if err := t.loop.setNotes(some); err != nil { //nolint:contextcheck // notes have the context of the workflow
 			return nil, err
 		}

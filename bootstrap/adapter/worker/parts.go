@@ -7,23 +7,23 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// The entry of a split-off part is how a new master knows that the parent has to leave the part out. If the part ends first, a mark takes
+// The entry of a split-off part is how a new master knows that the parent has to leave the part out. If the part ends first, a memo takes
 // the place of its entry until the parent has ended too.
 
 // prepareEndOfPart is called before a message is recorded as done. If it is a part, each ancestor that the mirror has is also recorded as
-// producing, for masters that do not know these marks. An ancestor that waits for an operator is not: any change would end its hold.
+// producing, for masters that do not know these memos. An ancestor that waits for an operator is not: any change would end its hold.
 func (l *Loop) prepareEndOfPart(id string) {
 	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(id) {
 		parent := part.Parent
 		splits, forOperator := l.term.Table.HasSplits(parent)
 		if splits && !forOperator {
 			// A stop of the workflow must not interrupt this: only the refusal shows that the parent has ended, and that nothing would
-			// remove the mark. If the term is halted, so is the end of the part.
+			// remove the memo. If the term is halted, so is the end of the part.
 			r, _ := l.lateWriter.Try(l.term.Work, ports.Change(cluster.OpProducing, parent))
 			splits = r.Err == nil || l.term.IsReturned(parent)
 		}
 		if splits {
-			l.term.markSplit(id)
+			l.term.writeSplitMemo(id)
 		}
 		id = parent
 	}
@@ -33,7 +33,7 @@ func (l *Loop) prepareEndOfPart(id string) {
 func (l *Loop) finishParts(e flow.FinishParts) {
 	for _, id := range e.IDs {
 		if e.Contained {
-			l.term.markSplit(id)
+			l.term.writeSplitMemo(id)
 		}
 		if _, err := l.lateWriter.Done(l.term.Work, id); err != nil {
 			l.Workflow.Log.Info("a part of a message is with on-error, and the next master gives it there again", "message-id", id, "reason", err)
@@ -43,28 +43,28 @@ func (l *Loop) finishParts(e flow.FinishParts) {
 	}
 }
 
-// markSplit commits the mark of a part. Its text names the step that has failed the part, if that is known.
-func (t *Term) markSplit(id string) {
+// writeSplitMemo commits the memo of a part. Its text names the step that has failed the part, if that is known.
+func (t *Term) writeSplitMemo(id string) {
 	if t.Unmirrored {
 		return
 	}
 	var by record.FailedStep
 	t.Table.EditSplits(id, func(s *flow.Splits, p record.PartID) { by = s.By(p) })
-	mark := record.SplitMark(id, by)
-	if _, err := t.Writer(t.Log).Write(t.Work, mark); err == nil && !t.Table.AddSplitMark(id) {
-		t.ReleaseSplitMark(id) // the parent has ended meanwhile
+	memo := record.SplitMemo(id, by)
+	if _, err := t.Writer(t.Log).Write(t.Work, memo); err == nil && !t.Table.AddSplitMemo(id) {
+		t.ReleaseSplitMemo(id) // the parent has ended meanwhile
 	}
 }
 
 // ForgetSplits forgets the parts of a message that has ended, in the table and in the mirror.
 func (t *Term) ForgetSplits(parent string) {
 	for _, id := range t.Table.ForgetSplits(parent) {
-		t.ReleaseSplitMark(id)
+		t.ReleaseSplitMemo(id)
 	}
 }
 
-// ReleaseSplitMark removes the mark of a part. If that is halted, the next master removes it.
-func (t *Term) ReleaseSplitMark(id string) { _ = t.Writer(t.Log).Release(t.Work, ports.SplitPrefix+id) }
+// ReleaseSplitMemo removes the memo of a part. If that is halted, the next master removes it.
+func (t *Term) ReleaseSplitMemo(id string) { _ = t.Writer(t.Log).Release(t.Work, ports.SplitPrefix+id) }
 
 // markParts performs flow.MarkParts.
 func (t *task) markParts() {

@@ -100,7 +100,7 @@ func (t *task) apply(effect flow.Effect) {
 		}
 	case flow.SplitAgain:
 		table.AddPart(e.Part.String(), e.By)
-		l.term.markSplit(e.Part.String())
+		l.term.writeSplitMemo(e.Part.String())
 	case flow.ForgetSplits:
 		l.term.ForgetSplits(t.id)
 	case flow.MarkParts:

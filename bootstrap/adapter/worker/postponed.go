@@ -17,7 +17,7 @@ func (l *Loop) notePostponement(f *ports.Failed) {
 		return
 	}
 	if t.Understood() >= component.FormatUniform { // an older master would keep the note, but record no later writes
-		t.sendMarks(t.notes.change(nil, id, record.PostponedNote, l.Workflow.Config.ID))
+		t.sendMemos(t.notes.change(nil, id, record.PostponedNote, l.Workflow.Config.ID))
 	}
 	t.notes.put(id, record.PostponedNote, l.Workflow.Config.ID)
 }
@@ -28,7 +28,7 @@ func (t *Term) HasPostponement(id string) bool { return t.notes.get(record.Postp
 // EndPostponement removes the record.PostponedNote of a message, if it has one.
 func (t *Term) EndPostponement(id string) {
 	if t.HasPostponement(id) {
-		t.sendMarks(t.notes.change(nil, id, record.PostponedNote, ""))
+		t.sendMemos(t.notes.change(nil, id, record.PostponedNote, ""))
 		t.notes.put(id, record.PostponedNote, "")
 	}
 }

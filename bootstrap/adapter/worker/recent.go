@@ -53,7 +53,7 @@ func (t *Term) InheritRequests(entries []ports.Entry) {
 	}
 	for i := range entries {
 		e := &entries[i]
-		if ports.IsMark(e.MessageID) || e.Received.Before(cutoff) {
+		if ports.IsMemo(e.MessageID) || e.Received.Before(cutoff) {
 			continue
 		}
 		for _, digest := range record.RequestsOf(t.Codec, e.Payload) {
@@ -166,16 +166,16 @@ func (r *recentRequests) expire() {
 					"have the senders set Idempotency-Key, or set message-id", "workflow", workflow, "limit", recent.Limit)
 			}
 		}
-		t.releaseMarks(obsolete)
+		t.releaseMemos(obsolete)
 	}
 }
 
-// releaseMarks does not wait for the mirror. If that keeps a mark, the next term removes it.
-func (t *Term) releaseMarks(ids []string) {
+// releaseMemos does not wait for the mirror. If that keeps a memo, the next term removes it.
+func (t *Term) releaseMemos(ids []string) {
 	if t.Unmirrored {
 		return
 	}
-	for some := range slices.Chunk(ids, marksPerCommit) {
+	for some := range slices.Chunk(ids, memosPerCommit) {
 		ops := make([]cluster.Op, len(some))
 		for i, id := range some {
 			ops[i] = ports.Change(cluster.OpReleased, id)

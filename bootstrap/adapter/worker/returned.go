@@ -90,8 +90,8 @@ func (n *noteTable) addReturn(id string, at time.Time) (oldest []string) {
 func (t *Term) inheritReturns(entries []ports.Entry, absent map[string]bool) {
 	var kept, oldest []string
 	for i := range entries {
-		mark := record.ParseMark(entries[i].MessageID)
-		if id := mark.MessageID; mark.Key == record.ReturnNote && absent[id] && !retention.Expired(entries[i].Changed, maxReturnAge) {
+		memo := record.ParseMemo(entries[i].MessageID)
+		if id := memo.MessageID; memo.Key == record.ReturnNote && absent[id] && !retention.Expired(entries[i].Changed, maxReturnAge) {
 			delete(absent, id)
 			kept, oldest = append(kept, id), append(oldest, t.notes.addReturn(id, entries[i].Changed)...)
 		}

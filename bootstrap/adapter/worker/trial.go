@@ -93,25 +93,25 @@ func (w *worker) beginTrial(t *task, step string) (end func()) {
 		log = l.Workflow.Log.Debug // there can be thousands, and the next master warns if one of them crashes this node
 	}
 	log("a message is tried alone, as it may be what has ended the masters before", "message-id", id, "step", step)
-	unmark := l.markWhileWorking(id, text, leave, func() bool {
+	removeMemo := l.keepMemoWhileWorking(id, text, leave, func() bool {
 		retry := t.progress.retry.Load()
 		return retry != nil && time.Until(retry.next) > 2*trialPoll || producer != nil && producer.Nested == nil && producer.Unconnected() != nil
 	})
 	return func() {
-		unmark()
+		removeMemo()
 		timer.Stop()
 	}
 }
 
-// markWhileWorking commits the mark of a trial, and keeps it until end is called. It takes the mark out while the component only waits, for
+// keepMemoWhileWorking commits the memo of a trial, and keeps it until end is called. It takes the memo out while the component only waits, for
 // its next attempt or for a connection: a crash then has another cause. It then calls yield, so that an outage of one receiver does not
 // delay the suspects of other workflows.
-func (l *Loop) markWhileWorking(id, text string, yield func(), waits func() bool) (end func()) {
+func (l *Loop) keepMemoWhileWorking(id, text string, yield func(), waits func() bool) (end func()) {
 	marked := false
 	set := func(working bool) {
 		switch {
 		case working && !marked: // after an error the message continues like any other, and the next check of the gate detects a halt
-			_, _ = l.writer.Write(l.ctx, ports.NewMark(ports.TrialPrefix+id, text))
+			_, _ = l.writer.Write(l.ctx, ports.NewMemo(ports.TrialPrefix+id, text))
 		case !working && marked:
 			l.term.EndTrial(l.ctx, id)
 			yield() // only now, or a crash in the next trial would be blamed on this message too
@@ -133,7 +133,7 @@ func (l *Loop) markWhileWorking(id, text string, yield func(), waits func() bool
 	}
 }
 
-// EndTrial removes the mark of a message's trial. If the work has been cancelled, it still has a part of the grace time for that.
+// EndTrial removes the memo of a message's trial. If the work has been cancelled, it still has a part of the grace time for that.
 func (t *Term) EndTrial(working context.Context, id string) {
 	ctx, cancel := outlasting(working, t.Grace/10)
 	defer cancel()

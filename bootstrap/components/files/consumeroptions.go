@@ -215,7 +215,7 @@ func readCommonConfig(options *component.Config, env component.Env) ConsumerConf
 		Poll: options.Duration("poll"), MaxSize: options.Size("max-size"), Charset: readCharset(options),
 		Handling: Handling{Stream: options.Bool("stream"), Batch: options.Int("batch"), StateDir: env.StateDir, Values: replicated.SetOf(env)},
 	}
-	config.Values.Declare(replicated.Standby{File: config.memoryFile(), Mark: config.Path, Ahead: keepsMore})
+	config.Values.Declare(replicated.Standby{File: config.memoryFile(), Memo: config.Path, Ahead: keepsMore})
 	config.Records = records.Read(options, config.Charset, config.MaxSize)
 	config.StreamLarger = env.MayStream && !options.Has("max-size") && !options.Has("stream") && config.Records == nil && config.Charset == nil
 	switch {

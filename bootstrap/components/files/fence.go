@@ -194,11 +194,11 @@ func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) 
 		return "", nil
 	}
 	if cluster == fencing.Unnamed && own != fencing.Unnamed { // that term must still fence the older masters of other clusters
-		memo := folderName(other, ended, cluster)
-		if name == memo {
+		tombstone := folderName(other, ended, cluster)
+		if name == tombstone {
 			return "", nil
 		}
-		if err := cmp.Or(f.storage.MakeDir(ctx, join(f.root, memo)), syncFolder(f.storage, f.root)); err != nil {
+		if err := cmp.Or(f.storage.MakeDir(ctx, join(f.root, tombstone)), syncFolder(f.storage, f.root)); err != nil {
 			return "", err
 		}
 	}

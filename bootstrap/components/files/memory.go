@@ -148,7 +148,7 @@ func OpenMemory(ctx context.Context, config *ConsumerConfig) (*Memory, error) {
 		host: component.HostFrom(ctx), log: config.Logger, progress: map[string]progress{}, kept: map[uint64]keptFile{},
 		rescued: map[string]rescuedFile{}, readings: map[uint64]reading{}, markers: map[string]bool{}, times: map[uint64]firstTime{},
 	}
-	m.stored = replicated.Value{File: config.memoryFile(), Mark: m.host, Set: config.Values, Encode: m.encode, Merge: m.merge, Report: m.reportUnsaved}
+	m.stored = replicated.Value{File: config.memoryFile(), Memo: m.host, Set: config.Values, Encode: m.encode, Merge: m.merge, Report: m.reportUnsaved}
 	if err := m.stored.Load(ctx); err != nil {
 		return nil, fmt.Errorf("the record of finished files cannot be read; without it they may be read again: %w", err)
 	}

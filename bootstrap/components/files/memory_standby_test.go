@@ -8,14 +8,14 @@ func TestStandbyKeepsFinishedFilesThatTheMirrorLacks(t *testing.T) {
 	}
 	own := stored(1, keptFile{name: 7})
 	for _, c := range []struct {
-		name, filed, marked string
-		stays               bool
+		name, filed, mirrored string
+		stays                 bool
 	}{
 		{"unknown to the master", own, "{}", true}, {"a later version", own, stored(2, keptFile{name: 7}), false},
 		{"forgotten by the master", stored(1, keptFile{name: 7, missing: 3}), "{}", false},
-		{"a damaged file", "{", own, false}, {"a damaged mark", own, `{"kept":"AA=="}`, true},
+		{"a damaged file", "{", own, false}, {"a damaged memo", own, `{"kept":"AA=="}`, true},
 	} {
-		if got := keepsMore(c.filed, c.marked); got != c.stays {
+		if got := keepsMore(c.filed, c.mirrored); got != c.stays {
 			t.Errorf("%s: the file stays: %v", c.name, got)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 
 const (
 	incidentsFileName = "incidents"
-	// markAfter is how long a new master leaves the mirror to the messages that it takes over.
-	markAfter = 2 * interval
+	// memoAfter is how long a new master leaves the mirror to the messages that it takes over.
+	memoAfter = 2 * interval
 	// mostListedAlarms is the limit of controlv1.Incident.Alarms, and mostLoggedNames that of a list in a line of the log.
 	mostListedAlarms, mostLoggedNames = 20, 10
 )
@@ -58,8 +58,8 @@ func newIncidents(options *Options) *incidents {
 			options.Log.Warn("the past incidents cannot be stored; a restart of all nodes would lose the latest", "error", err)
 		},
 	}
-	if options.IncidentMark != nil {
-		k.stored.Mark = settledMark{options.IncidentMark, k}
+	if options.IncidentMemo != nil {
+		k.stored.Memo = settledMemo{options.IncidentMemo, k}
 	}
 	if err := k.stored.LoadFile(); err != nil {
 		options.Log.Warn("the past incidents cannot be read; this node continues with those of the other nodes", "error", err)
@@ -67,20 +67,20 @@ func newIncidents(options *Options) *incidents {
 	return k
 }
 
-// settledMark skips the writes of the first markAfter of a term. A takeover causes an alarm, whose write would delay the first message.
-type settledMark struct {
-	replicated.Mark
+// settledMemo skips the writes of the first memoAfter of a term. A takeover causes an alarm, whose write would delay the first message.
+type settledMemo struct {
+	replicated.Memo
 	incidents *incidents
 }
 
-func (m settledMark) SaveState(ctx context.Context, text string) error {
+func (m settledMemo) SaveState(ctx context.Context, text string) error {
 	m.incidents.mu.Lock()
 	since := m.incidents.leadsSince
 	m.incidents.mu.Unlock()
-	if since.IsZero() || time.Since(since) < markAfter {
+	if since.IsZero() || time.Since(since) < memoAfter {
 		return nil
 	}
-	return m.Mark.SaveState(ctx, text)
+	return m.Memo.SaveState(ctx, text)
 }
 
 // keep stores the log and merges the copy in the mirror, until ctx ends. The file has a second writer, because a write of the mirror

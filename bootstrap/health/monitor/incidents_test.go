@@ -16,15 +16,15 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// incidentMark is a node's view of the incidents in the mirror of its pair.
-type incidentMark struct{ *fakeNode }
+// incidentMemo is a node's view of the incidents in the mirror of its pair.
+type incidentMemo struct{ *fakeNode }
 
-func (m incidentMark) LoadState(context.Context) (text string, _ error) {
+func (m incidentMemo) LoadState(context.Context) (text string, _ error) {
 	m.locked(func() { text = m.incidentMirror })
 	return text, nil
 }
 
-func (m incidentMark) SaveState(_ context.Context, text string) error {
+func (m incidentMemo) SaveState(_ context.Context, text string) error {
 	m.locked(func() {
 		if m.mirrored && m.master == m.id {
 			m.incidentMirror = text
@@ -66,22 +66,22 @@ func TestIncidentsDoNotDelayATakeover(t *testing.T) {
 		time.Sleep(5*time.Minute + time.Second)
 		p.locked(func() { p.master, p.incidentMirror = "b", "" })
 		for _, want := range []bool{false, true} {
-			time.Sleep(markAfter)
+			time.Sleep(memoAfter)
 			p.locked(func() {
 				if written := p.incidentMirror != ""; written != want {
-					t.Errorf("the mark is written: %v, want %v", written, want)
+					t.Errorf("the memo is written: %v, want %v", written, want)
 				}
 			})
 		}
 	})
 }
 
-// blockedMark is the mirror of a master that waits for standbys.
-type blockedMark struct{}
+// blockedMemo is the mirror of a master that waits for standbys.
+type blockedMemo struct{}
 
-func (blockedMark) LoadState(context.Context) (string, error) { return "", nil }
+func (blockedMemo) LoadState(context.Context) (string, error) { return "", nil }
 
-func (blockedMark) SaveState(ctx context.Context, _ string) error {
+func (blockedMemo) SaveState(ctx context.Context, _ string) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
@@ -90,7 +90,7 @@ func TestIncidentsAreFiledWhileTheMirrorWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		k := quietIncidents(dir)
-		k.stored.Mark = blockedMark{}
+		k.stored.Memo = blockedMemo{}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go k.keep(ctx)

@@ -38,8 +38,8 @@ type Node interface {
 	CertificateFiles() []CertificateFile
 	// Exchange passes a request to Monitor.Serve of another node.
 	Exchange(ctx context.Context, node string, request []byte) ([]byte, error)
-	// Mark is the copy of the shared state in the mirror.
-	replicated.Mark
+	// Memo is the copy of the shared state in the mirror.
+	replicated.Memo
 }
 
 // Destination receives notifications.
@@ -66,8 +66,8 @@ type Options struct {
 	Routes func() notify.Routes
 	// Adapter, which may be nil, describes the release in use. It must not block.
 	Adapter func() incident.Adapter
-	// IncidentMark, which may be nil, is the copy of the past incidents in the mirror.
-	IncidentMark replicated.Mark
+	// IncidentMemo, which may be nil, is the copy of the past incidents in the mirror.
+	IncidentMemo replicated.Memo
 	// Delay and Interval are those of notify.Config.
 	Delay, Interval time.Duration
 	// UsesLocalTime, which may be nil, reports whether the results of a workflow depend on the time zone of the system.

@@ -33,7 +33,7 @@ type pair struct {
 	mirror  string
 	waiting int64
 	events  []string
-	// incidentMirror is the mark of the past incidents.
+	// incidentMirror is the memo of the past incidents.
 	incidentMirror string
 }
 
@@ -61,7 +61,7 @@ func (p *pair) start(id string) {
 	}
 	n.monitor = New(n, Options{
 		NodeID: id, DataDir: dir, MinFree: 1, Destinations: []Destination{n}, Delay: 15 * time.Second, Interval: time.Minute,
-		Problems: new(health.Board), Log: slog.New(slog.DiscardHandler), IncidentMark: incidentMark{n},
+		Problems: new(health.Board), Log: slog.New(slog.DiscardHandler), IncidentMemo: incidentMemo{n},
 	})
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var running sync.WaitGroup

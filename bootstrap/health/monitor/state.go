@@ -88,7 +88,7 @@ func (m *Monitor) encodedState() string {
 // load merges the node's file.
 func (m *Monitor) load() {
 	m.stored = replicated.Value{
-		File: filepath.Join(m.options.DataDir, stateFileName), Mark: m.node, Set: m.options.Values, Encode: m.encodedState, Merge: m.mergeCopy,
+		File: filepath.Join(m.options.DataDir, stateFileName), Memo: m.node, Set: m.options.Values, Encode: m.encodedState, Merge: m.mergeCopy,
 		Report: m.reportUnstored,
 	}
 	if err := m.stored.LoadFile(); err != nil {

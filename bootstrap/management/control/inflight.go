@@ -114,7 +114,7 @@ func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage
 	seen := map[string]bool{}
 	for i := range v.table.Entries {
 		e := &v.table.Entries[i]
-		if ports.IsMark(e.MessageID) {
+		if ports.IsMemo(e.MessageID) {
 			continue
 		}
 		seen[e.MessageID] = true
@@ -499,10 +499,10 @@ func (s *inflightHandler) changeInflight(id string, waitNanos int64) (*adapter.A
 	if id == "" || waitNanos < 0 {
 		return nil, 0, status.Error(codes.InvalidArgument, "name a message, and a time that is not negative")
 	}
-	if workflow, mark := ports.StopMark(id); mark {
+	if workflow, memo := ports.StopMemo(id); memo {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message; bootstrap workflow start %s starts the workflow", id, workflow)
 	}
-	if ports.IsMark(id) && !cluster.IsMember(id) {
+	if ports.IsMemo(id) && !cluster.IsMember(id) {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message", id)
 	}
 	a, err := s.workingAdapter()

@@ -55,7 +55,7 @@ func (s offerHandler) adoptFailed(ctx context.Context, request *controlv1.AdoptF
 		return nil, err
 	}
 	m := request.GetMessage()
-	if m.GetMessageId() == "" || ports.IsMark(m.MessageId) {
+	if m.GetMessageId() == "" || ports.IsMemo(m.MessageId) {
 		return nil, status.Error(codes.Aborted, "the message has no valid id")
 	}
 	err = a.Adopt(ctx, ports.Failed{

@@ -110,8 +110,8 @@ func describe(level string) string {
 	return fmt.Sprintf("the compatibility level %.20q", level)
 }
 
-// Marks are the texts of the marks that this package keeps in the mirror. That of a missing mark is empty.
-type Marks struct{ Stamp, Raised, KeyForm string }
+// Memos are the texts of the memos that this package keeps in the mirror. That of a missing memo is empty.
+type Memos struct{ Stamp, Raised, KeyForm string }
 
 // ErrUnconfirmedMirror is why a new node starts no workflows with the mirror of a cluster that may have run at a lower level.
 var ErrUnconfirmedMirror = errors.New("its data folder is new, and the mirror may be from a compatibility level below " + Level +
@@ -121,17 +121,17 @@ var ErrUnconfirmedMirror = errors.New("its data folder is new, and the mirror ma
 const TentativeObstacle = "it is new, and the nodes of 0.8.0 have not shown that they run at the compatibility level " + Level +
 	"; give it the master's adapter file, or upgrade them"
 
-// Observing returns the outcome of a node that has read these marks.
-func (o Outcome) Observing(marks Marks) Outcome {
-	o.Raised = o.Raised || marks.Raised != ""
-	o.FormerKeys = o.FormerKeys || marks.KeyForm != "" || slices.Contains(formerKeyLevels, marks.Stamp)
-	o.Tentative = o.Tentative && !o.Raised && marks.Stamp != Level
+// Observing returns the outcome of a node that has read these memos.
+func (o Outcome) Observing(memos Memos) Outcome {
+	o.Raised = o.Raised || memos.Raised != ""
+	o.FormerKeys = o.FormerKeys || memos.KeyForm != "" || slices.Contains(formerKeyLevels, memos.Stamp)
+	o.Tentative = o.Tentative && !o.Raised && memos.Stamp != Level
 	return o
 }
 
 // Leading returns the outcome of a node that begins a term. hasContent is false for an empty mirror, and without one.
-func (o Outcome) Leading(marks Marks, hasContent, confirmed bool) (Outcome, error) {
-	o = o.Observing(marks)
+func (o Outcome) Leading(memos Memos, hasContent, confirmed bool) (Outcome, error) {
+	o = o.Observing(memos)
 	if o.Tentative && hasContent {
 		if !confirmed {
 			return o, ErrUnconfirmedMirror
@@ -142,9 +142,9 @@ func (o Outcome) Leading(marks Marks, hasContent, confirmed bool) (Outcome, erro
 	return o, nil
 }
 
-// marks returns those of a mirror after a master with this outcome has written to it.
-func (o Outcome) marks() Marks {
-	after := Marks{Stamp: Level}
+// memos returns those of a mirror after a master with this outcome has written to it.
+func (o Outcome) memos() Memos {
+	after := Memos{Stamp: Level}
 	if o.Raised {
 		after.Raised = raisedText
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 )
 
-// The names of the files in the data folder. Except for tentativeName, they are also those of the marks in the mirror. Release 0.8.0
+// The names of the files in the data folder. Except for tentativeName, they are also those of the memos in the mirror. Release 0.8.0
 // ignores raisedName, and reads the others with the same meaning, so a rollback keeps the results.
 const (
 	stampName     = backup.UpgradeMemory

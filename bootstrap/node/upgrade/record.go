@@ -97,22 +97,22 @@ func (r *Record) change(rule func(Outcome) Outcome) {
 	r.outcome.Store(new(rule(r.Outcome())))
 }
 
-// ReadMarks reads the stamp first. A master writes it last, so the result has every mark that belongs to its stamp.
-func ReadMarks(recall func(name string) string) Marks {
-	return Marks{Stamp: recall(stampName), Raised: recall(raisedName), KeyForm: recall(keyFormName)}
+// ReadMemos reads the stamp first. A master writes it last, so the result has every memo that belongs to its stamp.
+func ReadMemos(recall func(name string) string) Memos {
+	return Memos{Stamp: recall(stampName), Raised: recall(raisedName), KeyForm: recall(keyFormName)}
 }
 
-// Observe takes the marks of a standby's mirror into its data folder, where they outlast the loss of all mirrors.
-func (r *Record) Observe(marks Marks) error {
-	r.change(func(o Outcome) Outcome { return o.Observing(marks) })
+// Observe takes the memos of a standby's mirror into its data folder, where they outlast the loss of all mirrors.
+func (r *Record) Observe(memos Memos) error {
+	r.change(func(o Outcome) Outcome { return o.Observing(memos) })
 	return r.Save()
 }
 
 // BeginTerm is called before a master starts its workflows. confirmed is set if its properties or its adapter file confirm the upgrade.
 //
-// It does not wait for the commit of the marks, because a master may start before its standbys. The mirror keeps the order of commits.
+// It does not wait for the commit of the memos, because a master may start before its standbys. The mirror keeps the order of commits.
 func (r *Record) BeginTerm(run *ports.Run, confirmed bool, log *slog.Logger) error {
-	before := ReadMarks(ports.NewMemory(run.InFlight, nil).Recall)
+	before := ReadMemos(ports.NewMemory(run.InFlight, nil).Recall)
 	hasContent := len(run.InFlight) > 0 || run.Backlog != nil
 	var refusal error
 	r.change(func(o Outcome) Outcome {
@@ -128,33 +128,33 @@ func (r *Record) BeginTerm(run *ports.Run, confirmed bool, log *slog.Logger) err
 	if r.Raised() { // the election may not have reported it yet, and a new message of an earlier format would count as old
 		run.Format = func() ports.FormatVersion { return component.FormatNewest }
 	}
-	changes := markChanges(before, r.Outcome().marks())
+	changes := memoChanges(before, r.Outcome().memos())
 	if run.Unmirrored || len(changes) == 0 {
 		return nil
 	}
 	term := run.Gate.Context()
-	go awaitMarks(term, run.Mirror.Commit(term, changes), log)
+	go awaitMemos(term, run.Mirror.Commit(term, changes), log)
 	return nil
 }
 
-func awaitMarks(term context.Context, committed ports.Committed, log *slog.Logger) {
+func awaitMemos(term context.Context, committed ports.Committed, log *slog.Logger) {
 	err := ports.JoinResults(committed(term)).Err
-	if err != nil && !errors.Is(err, ports.ErrRefused) && term.Err() == nil { // a restore may have added the mark
+	if err != nil && !errors.Is(err, ports.ErrRefused) && term.Err() == nil { // a restore may have added the memo
 		log.Warn("the upgrade is not recorded in the mirror until the next takeover, so a new node may need upgrade.confirm=true", "error", err)
 	}
 }
 
-// markChanges puts the stamp last, because a crash may cut off the later changes of a commit.
-func markChanges(before, after Marks) (changes []cluster.Op) {
-	for _, mark := range []struct{ name, before, after string }{
+// memoChanges puts the stamp last, because a crash may cut off the later changes of a commit.
+func memoChanges(before, after Memos) (changes []cluster.Op) {
+	for _, memo := range []struct{ name, before, after string }{
 		{raisedName, before.Raised, after.Raised}, {keyFormName, before.KeyForm, after.KeyForm}, {stampName, before.Stamp, after.Stamp},
 	} {
-		switch id := ports.MemoryPrefix + mark.name; {
-		case mark.after == mark.before:
-		case mark.before == "":
-			changes = append(changes, ports.NewMark(id, mark.after))
+		switch id := ports.MemoryPrefix + memo.name; {
+		case memo.after == memo.before:
+		case memo.before == "":
+			changes = append(changes, ports.NewMemo(id, memo.after))
 		default:
-			changes = append(changes, ports.Stepped(id, "written", []byte(mark.after)))
+			changes = append(changes, ports.Stepped(id, "written", []byte(memo.after)))
 		}
 	}
 	return changes

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// mirror keeps the texts of marks by their names. It never confirms a commit, like that of a master which waits for its standbys.
+// mirror keeps the texts of memos by their names. It never confirms a commit, like that of a master which waits for its standbys.
 type mirror struct {
 	texts   map[string]string
 	written []string
@@ -67,7 +67,7 @@ func startIn(t *testing.T, dir string) *Record {
 func TestANewNodeLeads(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		marks   map[string]string
+		memos   map[string]string
 		refused bool
 		want    Outcome
 		written []string
@@ -80,7 +80,7 @@ func TestANewNodeLeads(t *testing.T) {
 			map[string]string{stampName: "0.3", keyFormName: "kept"}, true, Outcome{Raised: true, FormerKeys: true}, []string{raisedName, keyFormName, stampName},
 		},
 	} {
-		dir, m := t.TempDir(), &mirror{texts: maps.Clone(c.marks)}
+		dir, m := t.TempDir(), &mirror{texts: maps.Clone(c.memos)}
 		for range 2 { // a restart is no confirmation
 			if _, err := m.lead(t, startIn(t, dir), false); errors.Is(err, ErrUnconfirmedMirror) != c.refused || c.refused && len(m.written) > 0 {
 				t.Errorf("%s: %v, after writing %q", name, err, m.written)
@@ -99,20 +99,20 @@ func TestANewNodeLeads(t *testing.T) {
 	}
 }
 
-func TestAStandbyKeepsTheMarksAfterTheLossOfAllMirrors(t *testing.T) {
+func TestAStandbyKeepsTheMemosAfterTheLossOfAllMirrors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	standby := startIn(t, dir)
-	if err := standby.Observe(Marks{}); err != nil || !standby.Outcome().Tentative {
+	if err := standby.Observe(Memos{}); err != nil || !standby.Outcome().Tentative {
 		t.Fatalf("with an empty mirror: %+v, %v", standby.Outcome(), err)
 	}
-	want := Marks{Stamp: Level, Raised: raisedText, KeyForm: currentKeys}
+	want := Memos{Stamp: Level, Raised: raisedText, KeyForm: currentKeys}
 	if err := standby.Observe(want); err != nil {
 		t.Fatal(err)
 	}
 	m := &mirror{texts: map[string]string{}}
 	_, err := m.lead(t, startIn(t, dir), false)
-	if got := ReadMarks(func(name string) string { return m.texts[name] }); err != nil || got != want {
+	if got := ReadMemos(func(name string) string { return m.texts[name] }); err != nil || got != want {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -82,10 +82,10 @@ func entries(in []contract.Entry, ended []contract.Term) []ports.Entry {
 	return out
 }
 
-// endedCleanly returns the terms whose master stopped cleanly, as ports.SurvivedMark lists them.
+// endedCleanly returns the terms whose master stopped cleanly, as ports.SurvivedMemo lists them.
 func endedCleanly(in []contract.Entry) []string {
 	for _, e := range in {
-		if e.MessageID == ports.SurvivedMark {
+		if e.MessageID == ports.SurvivedMemo {
 			return strings.Split(string(e.Payload), "\n")
 		}
 	}

@@ -38,13 +38,13 @@ func TestTakeoversAreCounted(t *testing.T) {
 					s.mirror.ended = append(s.mirror.ended, at(number).Term)
 				}
 				s.failover.know(contract.ElectionPeer{NodeID: "b", Fitness: test.reported})
-				s.mirror.more = append(slices.Clone(messages), contract.Entry{MessageID: ports.SurvivedMark, Payload: []byte(test.inOrder)})
+				s.mirror.more = append(slices.Clone(messages), contract.Entry{MessageID: ports.SurvivedMemo, Payload: []byte(test.inOrder)})
 				synctest.Wait()
 				s.failover.promote(term7)
 				synctest.Wait()
 				got := map[string]int{}
 				for _, e := range s.workload.run.InFlight {
-					if !ports.IsMark(e.MessageID) {
+					if !ports.IsMemo(e.MessageID) {
 						got[e.MessageID] = e.Takeovers
 					}
 				}
@@ -87,7 +87,7 @@ func TestSurvivalIsNoted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newStage(t, true)
 				if test.old != "" {
-					s.mirror.more = []contract.Entry{{MessageID: ports.SurvivedMark, Payload: []byte(test.old)}}
+					s.mirror.more = []contract.Entry{{MessageID: ports.SurvivedMemo, Payload: []byte(test.old)}}
 				}
 				synctest.Wait()
 				s.failover.promote(term7)

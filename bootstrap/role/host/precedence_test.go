@@ -34,8 +34,8 @@ func TestOutrankedMasterHandsOver(t *testing.T) {
 
 func TestEvidenceEndsTheReportOfAGap(t *testing.T) {
 	own, other, term := contract.Term{Number: 1, Node: "a"}, contract.Term{Number: 2, Node: "b"}, contract.Term{Number: 3, Node: "a"}
-	reunited := []contract.Entry{{MessageID: reunion.Mark, Payload: reunion.Evidence{Term: term.String(), Through: 2}.Payload()}}
-	tooOld := []contract.Entry{{MessageID: reunion.Mark, Payload: reunion.Evidence{Term: term.String(), Through: 1}.Payload()}}
+	reunited := []contract.Entry{{MessageID: reunion.Memo, Payload: reunion.Evidence{Term: term.String(), Through: 2}.Payload()}}
+	tooOld := []contract.Entry{{MessageID: reunion.Memo, Payload: reunion.Evidence{Term: term.String(), Through: 1}.Payload()}}
 	for name, test := range map[string]struct {
 		after, sealed, drained contract.Term
 		outranked              []contract.Term

@@ -49,8 +49,8 @@ func TestWorkloadHearsWhetherItsMirrorIsShared(t *testing.T) {
 	})
 }
 
-// TestStopMarksAreNoMessages: what operators have stopped comes with the messages in flight, and is not counted as one.
-func TestStopMarksAreNoMessages(t *testing.T) {
+// TestStopMemosAreNoMessages: what operators have stopped comes with the messages in flight, and is not counted as one.
+func TestStopMemosAreNoMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(t, true)
 		s.mirror.more = []contract.Entry{{MessageID: "understudy/stopped/w", WorkflowID: "w", State: contract.EntryHeld}}

@@ -180,7 +180,7 @@ type fakeMirror struct {
 	clings bool
 	// silent: it answers no change.
 	silent atomic.Bool
-	// survived is what the mark of survival was made to say.
+	// survived is what the memo of survival was made to say.
 	survived atomic.Value
 	// master is what its status says of the master that it follows.
 	master atomic.Pointer[contract.MirrorStatus]
@@ -213,7 +213,7 @@ func (m *fakeMirror) Follow(ctx context.Context) (contract.Term, error) {
 }
 
 func (m *fakeMirror) Commit(_ context.Context, _ contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
-	if op.MessageID == ports.SurvivedMark {
+	if op.MessageID == ports.SurvivedMemo {
 		m.survived.Store(string(op.Payload))
 	}
 	if !m.silent.Load() && (!quiet || m.result != contract.Committed) {

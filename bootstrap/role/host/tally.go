@@ -35,7 +35,7 @@ func duringTakeover(ctx context.Context) context.Context {
 func newTally(mirror ports.Mirror, inherited []ports.Entry) *tally {
 	t := &tally{Mirror: mirror, open: make(map[string]bool, len(inherited))}
 	for _, e := range inherited {
-		if ports.IsMark(e.MessageID) {
+		if ports.IsMemo(e.MessageID) {
 			continue
 		}
 		t.inherited++
@@ -54,7 +54,7 @@ func (t *tally) adopt(entries []ports.Entry) (fresh, known int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range entries {
-		if ports.IsMark(e.MessageID) {
+		if ports.IsMemo(e.MessageID) {
 			continue
 		}
 		if _, open := t.open[e.MessageID]; open {
@@ -96,7 +96,7 @@ func (t *tally) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
 			case op.Kind == cluster.OpHeld:
 				t.set(op.MessageID, true)
 				t.decided(ctx, &t.held)
-				if !before[i].held && !ports.IsMark(op.MessageID) {
+				if !before[i].held && !ports.IsMemo(op.MessageID) {
 					t.decided(ctx, &t.newlyHeld)
 				}
 			case op.Kind == cluster.OpResumed:
@@ -112,7 +112,7 @@ func (t *tally) begin(id string) (isHeld, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	isHeld, known = t.open[id]
-	if !ports.IsMark(id) {
+	if !ports.IsMemo(id) {
 		t.open[id] = false
 	}
 	return isHeld, known
@@ -152,7 +152,7 @@ func (t *tally) decided(ctx context.Context, count *int) {
 }
 
 func (t *tally) set(id string, held bool) {
-	if ports.IsMark(id) {
+	if ports.IsMemo(id) {
 		return
 	}
 	t.mu.Lock()

@@ -129,14 +129,14 @@ func (m *masterTerm) seal(ctx context.Context, run *ports.Run) (takenFrom string
 	m.judgeSeal(ctx, before, lead, run)
 	taken := entries(lead.Entries, lead.Ended)
 	if slices.ContainsFunc(taken, func(e ports.Entry) bool {
-		return e.Takeovers > 1 && e.State != contract.EntryHeld && !ports.IsMark(e.MessageID)
+		return e.Takeovers > 1 && e.State != contract.EntryHeld && !ports.IsMemo(e.MessageID)
 	}) {
 		taken = entries(lead.Entries, m.withoutSurvived(ctx, lead.Ended))
 	}
 	run.Backlog = m.backlog(lead) //nolint:contextcheck // it lasts as long as the term
 	if messages := backlogSize(run.Backlog); messages+len(taken) > 0 || lead.TakenFrom != "" {
 		for i := range taken {
-			if !ports.IsMark(taken[i].MessageID) {
+			if !ports.IsMemo(taken[i].MessageID) {
 				messages++
 			}
 		}
@@ -229,7 +229,7 @@ func (m *masterTerm) noteSurvival(ctx context.Context) {
 	terms := m.endedCleanly[max(0, len(m.endedCleanly)-mostSurvivals):]
 	ctx, cancel := context.WithTimeout(ctx, survivalTimeout)
 	defer cancel()
-	if err := ports.WriteMark(ctx, m.sealed, ports.SurvivedMark, strings.Join(terms, "\n")); err != nil {
+	if err := ports.WriteMemo(ctx, m.sealed, ports.SurvivedMemo, strings.Join(terms, "\n")); err != nil {
 		m.log.Debug("the mirror has not recorded that this node survived the remaining messages", "error", err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// RuleMark followed by the id of a workflow is the id of the entry whose payload is the Rule of that workflow.
-const RuleMark = "understudy//memory/remember/"
+// RuleMemo followed by the id of a workflow is the id of the entry whose payload is the Rule of that workflow.
+const RuleMemo = "understudy//memory/remember/"
 
 // RuleProbe is an id whose receipt is Supported in every mirror that applies rules.
 const RuleProbe = "understudy//rules"
@@ -25,7 +25,7 @@ type Rule struct {
 
 const waitsWord, preferredWord = "waits", "preferred"
 
-// String returns the payload of the mark.
+// String returns the payload of the memo.
 func (r Rule) String() string {
 	if r == (Rule{}) {
 		return ""

@@ -9,8 +9,8 @@
 //     count of the workflows.
 package reserve
 
-// Mark is the id of an entry in the mirror. While its payload is not empty, a mirror of limited size keeps a reserve.
-const Mark = "understudy//memory/mirror/reserve"
+// Memo is the id of an entry in the mirror. While its payload is not empty, a mirror of limited size keeps a reserve.
+const Memo = "understudy//memory/mirror/reserve"
 
 // The reserve is 1/ofLimit of the limit, and one workflow may hold 1/ofReserve of what is left of the reserve.
 const ofLimit, ofReserve = 8, 4

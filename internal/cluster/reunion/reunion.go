@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// Mark is the id of the entry. Its payload is an Evidence.
-	Mark = "understudy//reunion"
+	// Memo is the id of the entry. Its payload is an Evidence.
+	Memo = "understudy//reunion"
 	// Doubt is the id of the entry in which a master records that its mirror may lack commits.
 	Doubt = "understudy//memory/counters/doubt"
 )
@@ -27,14 +27,14 @@ type Evidence struct {
 	Doubt string
 }
 
-// Payload returns that of Mark.
+// Payload returns that of Memo.
 func (e Evidence) Payload() []byte {
 	return []byte(e.Term + "\n" + strconv.FormatUint(e.Through, 10) + "\n" + e.Doubt)
 }
 
-// In returns the zero value for any entry but Mark.
+// In returns the zero value for any entry but Memo.
 func In(e *cluster.Entry) Evidence {
-	if e.MessageID != Mark {
+	if e.MessageID != Memo {
 		return Evidence{}
 	}
 	term, rest, _ := strings.Cut(string(e.Payload), "\n")

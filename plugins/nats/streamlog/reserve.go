@@ -16,7 +16,7 @@ type overdraft struct {
 }
 
 // Admits reports whether the stream has room for a reception. A full stream has a reserve for what the messages in flight need in order to
-// finish: marks, which have no workflow, and split-off parts, whose ids are PARENT!POSITION. Half of it is also open to the new messages of
+// finish: memos, which have no workflow, and split-off parts, whose ids are PARENT!POSITION. Half of it is also open to the new messages of
 // a workflow with inherited ones, because its source may deliver those only after the new ones. Apart from that, there may be a reserve
 // for workflows and queues that hold little.
 func (w *Writer) Admits(op *cluster.Op) bool {
@@ -51,8 +51,8 @@ func (w *Writer) admitsMember(op *cluster.Op) bool {
 
 // keepsReserve reports whether the host has asked for a reserve for workflows that hold little.
 func (w *Writer) keepsReserve() bool {
-	mark, _ := w.table.Entry(reserve.Mark)
-	return len(mark.Payload) > 0
+	memo, _ := w.table.Entry(reserve.Memo)
+	return len(memo.Payload) > 0
 }
 
 // capacity is the table's share of the stream, without the reserve for workflows.

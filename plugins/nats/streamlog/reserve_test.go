@@ -21,10 +21,10 @@ type sharedStream struct {
 	messages int
 }
 
-func newSharedStream(t *testing.T, mark string) *sharedStream {
+func newSharedStream(t *testing.T, memo string) *sharedStream {
 	s := &sharedStream{t: t, servers: &servers{first: 1}}
 	s.lead(1)
-	s.write(cluster.Op{Kind: cluster.OpReceived, MessageID: reserve.Mark, Payload: []byte(mark)})
+	s.write(cluster.Op{Kind: cluster.OpReceived, MessageID: reserve.Memo, Payload: []byte(memo)})
 	return s
 }
 
@@ -61,18 +61,18 @@ func (s *sharedStream) fill(workflow, prefix string) (n int) {
 }
 
 func TestReserveForSmallWorkflows(t *testing.T) {
-	for _, mark := range []string{"", "yes"} {
-		s := newSharedStream(t, mark)
+	for _, memo := range []string{"", "yes"} {
+		s := newSharedStream(t, memo)
 		s.fill("flood", "m")
-		if got := s.fill("orders", "m"); (got > 0) != (mark != "") {
-			t.Errorf("mark %q: %d orders are admitted", mark, got)
+		if got := s.fill("orders", "m"); (got > 0) != (memo != "") {
+			t.Errorf("memo %q: %d orders are admitted", memo, got)
 		}
 		for i := range 300 {
 			s.fill(fmt.Sprint("w", i), "m")
 			s.fill(fmt.Sprint(cluster.QueueWorkflowPrefix, i), cluster.MemberPrefix)
 		}
 		if use := s.writer.Usage(); use.Used > sharedRoom/8*3 || use.Workflow != "flood" {
-			t.Errorf("mark %q: %+v", mark, use)
+			t.Errorf("memo %q: %+v", memo, use)
 		}
 	}
 }

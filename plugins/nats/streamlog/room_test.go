@@ -126,7 +126,7 @@ func TestReserveForMessagesInFlight(t *testing.T) {
 		{"w", "new!1.1", 200, false},
 		{"w", "m0", 100, true},
 		{"w", "m0!1.1", 200, true},
-		{"", "mark", 200, true},
+		{"", "memo", 200, true},
 		{"w", "m0!1.2", 10 << 10, false},
 	} {
 		if got := receive(test.workflow, test.id, test.size); got != test.want {
@@ -176,7 +176,7 @@ func TestReserveAfterATakeover(t *testing.T) {
 			continue
 		}
 		write(cluster.OpDone, "w", "ahead1", 0)
-		if !write(cluster.OpReceived, "", "mark", 1000) {
+		if !write(cluster.OpReceived, "", "memo", 1000) {
 			t.Errorf("growth %d: a finished message has not returned its part of the reserve", growth)
 		}
 	}

@@ -63,7 +63,7 @@ func (m *mirror) unfinished() (ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, e := range m.table.Entries() {
-		if !ports.IsMark(e.MessageID) || strings.HasPrefix(e.MessageID, ports.NotePrefix) {
+		if !ports.IsMemo(e.MessageID) || strings.HasPrefix(e.MessageID, ports.NotePrefix) {
 			ids = append(ids, e.MessageID)
 		}
 	}

@@ -351,7 +351,7 @@ func (c *chaos) rest() error {
 	}
 	entries := int(c.gates.status(master.ID).GetMirror().GetEntries())
 	if *chaosNotify {
-		entries-- // the mark with the incidents
+		entries-- // the memo with the incidents
 	}
 	all, err := waitingFor(c.t.Context(), master)
 	c.held, c.refused = nil, nil

@@ -69,7 +69,7 @@ func NewConsumer(config Config) *Consumer {
 	config.Logger = config.Logger.With("component", config.Path)
 	c := &Consumer{config: config, clock: clock}
 	if config.Once {
-		config.Values.Declare(replicated.Standby{File: config.StateFile, Mark: config.Path, Ahead: c.isAhead})
+		config.Values.Declare(replicated.Standby{File: config.StateFile, Memo: config.Path, Ahead: c.isAhead})
 	}
 	return c
 }

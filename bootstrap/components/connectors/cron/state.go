@@ -68,7 +68,7 @@ func (c *Consumer) recall(ctx context.Context, t *ticks) (latest state, _ error)
 	var schedule string
 	t.text.Store(new(""))
 	t.stored = replicated.Value{
-		Set: c.config.Values, Mark: t.host, Encode: func() string { return *t.text.Load() },
+		Set: c.config.Values, Memo: t.host, Encode: func() string { return *t.text.Load() },
 		Merge: func(text string, from replicated.Source) error {
 			if there, of := c.read(text, string(from)); there.supersedes(latest) {
 				latest, schedule = there, of
@@ -94,9 +94,9 @@ func (c *Consumer) recall(ctx context.Context, t *ticks) (latest state, _ error)
 	return latest, nil
 }
 
-func (c *Consumer) isAhead(filed, marked string) bool {
+func (c *Consumer) isAhead(filed, mirrored string) bool {
 	own, _ := c.read(filed, string(replicated.FromFile))
-	theirs, _ := c.read(marked, string(replicated.FromMirror))
+	theirs, _ := c.read(mirrored, string(replicated.FromMirror))
 	return own.supersedes(theirs)
 }
 

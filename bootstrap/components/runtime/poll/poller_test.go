@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// node has the marks of a cluster, and the scopes of a process.
+// node has the memos of a cluster, and the scopes of a process.
 type node struct {
 	memory           *ports.Memory
 	process, adapter *component.Scope

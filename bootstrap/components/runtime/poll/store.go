@@ -36,7 +36,7 @@ type (
 	guards   struct{ byName sync.Map }
 )
 
-// guard serializes the writes of one mark.
+// guard serializes the writes of one memo.
 type guard struct {
 	// turn is a lock with room for one. It guards set.
 	turn chan struct{}
@@ -71,13 +71,13 @@ func newStore(config *Config) *store {
 	return s
 }
 
-// readersPath names the mark that lists the paths of the consumers of this source, one a line. It lets a renamed workflow find its state.
+// readersPath names the memo that lists the paths of the consumers of this source, one a line. It lets a renamed workflow find its state.
 func (s *store) readersPath() string { return "position/" + s.source }
 
-// mirror is the access to the marks of one term.
+// mirror is the access to the memos of one term.
 type mirror struct {
 	host component.Host
-	// memory has the marks of other consumers. It is nil outside of a node.
+	// memory has the memos of other consumers. It is nil outside of a node.
 	memory *ports.Memory
 }
 

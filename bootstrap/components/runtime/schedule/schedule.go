@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// saveTimeout bounds the write of the mark.
+// saveTimeout bounds the write of the memo.
 const saveTimeout = 5 * time.Second
 
 // Written is a schedule with its text in the adapter file, including the time zone.
@@ -28,8 +28,8 @@ func Resume(ctx context.Context, owner string, schedule component.Schedule) comp
 	if !isWritten || memory == nil {
 		return schedule
 	}
-	mark, now := "schedule/"+owner, time.Now().Round(0)
-	stamp, text, known := strings.Cut(memory.Recall(mark), " ")
+	memo, now := "schedule/"+owner, time.Now().Round(0)
+	stamp, text, known := strings.Cut(memory.Recall(memo), " ")
 	changed, _ := time.Parse(time.RFC3339Nano, stamp) // zero for a schedule that is not known to have changed
 	if known && text != written.Text || changed.After(now) {
 		changed = now
@@ -37,7 +37,7 @@ func Resume(ctx context.Context, owner string, schedule component.Schedule) comp
 	if text != written.Text {
 		ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 		defer cancel()
-		_ = memory.Remember(ctx, mark, changed.UTC().Format(time.RFC3339Nano)+" "+written.Text) // the next Open tries again
+		_ = memory.Remember(ctx, memo, changed.UTC().Format(time.RFC3339Nano)+" "+written.Text) // the next Open tries again
 	}
 	return resumed{written.Schedule, changed}
 }

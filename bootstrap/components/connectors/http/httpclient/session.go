@@ -36,8 +36,8 @@ type session struct {
 	renewals map[expirySign]*renewals
 	// failure describes the last login, if that has failed.
 	failure string
-	// marked is the text in the mirror that pace includes.
-	marked string
+	// mirrored is the text in the mirror that pace includes.
+	mirrored string
 }
 
 func newSession(shared *Shared, id [sha256.Size]byte) *session {
@@ -81,8 +81,8 @@ func (s *session) next() (_ *ticket, running <-chan struct{}, _ error) {
 		return s.current, nil, nil
 	}
 	if mirror := s.shared.currentMirror(); mirror != nil {
-		if text := mirror.Recall(s.mirrorPath()); text != s.marked {
-			s.marked = text
+		if text := mirror.Recall(s.mirrorPath()); text != s.mirrored {
+			s.mirrored = text
 			s.pace.adopt(text, time.Now())
 		}
 	}
@@ -220,6 +220,6 @@ func (s *session) save(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.marked = text
+	s.mirrored = text
 	return nil
 }

@@ -50,7 +50,7 @@ func newTokenStore(shared *Shared, c oauth2Config) *tokenStore {
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
 	s := &tokenStore{shared: shared, id: hex.EncodeToString(id[:16]), cipher: aead, newest: refreshToken{Value: c.refreshToken()}}
 	s.sealed.Store(new(""))
-	s.stored = replicated.Value{Set: shared.Values, Mark: s, Encode: func() string { return *s.sealed.Load() }, Merge: func(sealed string, _ replicated.Source) error {
+	s.stored = replicated.Value{Set: shared.Values, Memo: s, Encode: func() string { return *s.sealed.Load() }, Merge: func(sealed string, _ replicated.Source) error {
 		if token := s.open(sealed); token.Serial > s.newest.Serial {
 			s.newest = token
 			s.sealed.Store(&sealed)
@@ -60,8 +60,8 @@ func newTokenStore(shared *Shared, c oauth2Config) *tokenStore {
 	if shared.TokenDir != "" {
 		s.stored.File = filepath.Join(shared.TokenDir, s.id)
 	}
-	shared.Values.Declare(replicated.Standby{File: s.stored.File, Mark: s.mirrorPath(), Ahead: func(filed, marked string) bool {
-		return s.open(filed).Serial > s.open(marked).Serial
+	shared.Values.Declare(replicated.Standby{File: s.stored.File, Memo: s.mirrorPath(), Ahead: func(filed, mirrored string) bool {
+		return s.open(filed).Serial > s.open(mirrored).Serial
 	}})
 	return s
 }
@@ -92,7 +92,7 @@ func (s *tokenStore) save(ctx context.Context) error {
 
 func (s *tokenStore) mirrorPath() string { return "/oauth2/" + s.id } // no component's path begins with a slash
 
-// LoadState implements replicated.Mark.
+// LoadState implements replicated.Memo.
 func (s *tokenStore) LoadState(context.Context) (string, error) {
 	if mirror := s.shared.currentMirror(); mirror != nil {
 		return mirror.Recall(s.mirrorPath()), nil
@@ -100,7 +100,7 @@ func (s *tokenStore) LoadState(context.Context) (string, error) {
 	return "", nil
 }
 
-// SaveState implements replicated.Mark. A store outlasts terms, so the mirror may have a later token from another master.
+// SaveState implements replicated.Memo. A store outlasts terms, so the mirror may have a later token from another master.
 func (s *tokenStore) SaveState(ctx context.Context, sealed string) error {
 	mirror := s.shared.currentMirror()
 	if mirror == nil || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.open(sealed).Serial {

@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// markTimeout bounds the write of the mark. Without the mark a takeover costs one more poll, or waits for the next tick.
-const markTimeout = 5 * time.Second
+// memoTimeout bounds the write of the memo. Without the memo a takeover costs one more poll, or waits for the next tick.
+const memoTimeout = 5 * time.Second
 
 // timing decides when to poll. With a schedule it keeps the time of the last complete poll in the mirror, so that a tick is not skipped
 // if it falls into a takeover, a stop or a poll that crashes.
@@ -67,13 +67,13 @@ func (t *timing) next(ended time.Time) time.Time {
 	return t.schedule.Next(ended)
 }
 
-func (t *timing) mark() string { return t.path + "/polled" }
+func (t *timing) memo() string { return t.path + "/polled" }
 
 func (t *timing) polled() (time.Time, bool) {
 	if t.memory == nil {
 		return time.Time{}, false
 	}
-	at, err := time.Parse(time.RFC3339Nano, t.memory.Recall(t.mark()))
+	at, err := time.Parse(time.RFC3339Nano, t.memory.Recall(t.memo()))
 	return at, err == nil
 }
 
@@ -81,9 +81,9 @@ func (t *timing) remember(ctx context.Context, polled time.Time) {
 	if t.memory == nil || t.schedule == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, markTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memoTimeout)
 	defer cancel()
-	if err := t.memory.Remember(ctx, t.mark(), polled.UTC().Format(time.RFC3339Nano)); err != nil {
+	if err := t.memory.Remember(ctx, t.memo(), polled.UTC().Format(time.RFC3339Nano)); err != nil {
 		t.log.Debug("the time of the last poll is not in the mirror", "reason", err)
 	}
 }

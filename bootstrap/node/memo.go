@@ -8,14 +8,14 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// mark is the replicated.Mark of one of the node's own values. Every node reads it, and only the master writes it.
-type mark struct {
+// memo is the replicated.Memo of one of the node's own values. Every node reads it, and only the master writes it.
+type memo struct {
 	memory   func() *ports.Memory
 	mirrored func(ctx context.Context, name string) (text string, inSync bool)
 	name     string
 }
 
-func (e *engine) mark(name string) mark { return mark{e.memory, e.mirrored, name} }
+func (e *engine) memo(name string) memo { return memo{e.memory, e.mirrored, name} }
 
 // mirrored returns a stored text from this node's mirror, or "".
 func (e *engine) mirrored(ctx context.Context, name string) (text string, inSync bool) {
@@ -27,8 +27,8 @@ func (e *engine) mirrored(ctx context.Context, name string) (text string, inSync
 	return "", false
 }
 
-// copyMarks gives a standby the files of the values of components, until ctx ends.
-func (e *engine) copyMarks(ctx context.Context) {
+// copyMemos gives a standby the files of the values of components, until ctx ends.
+func (e *engine) copyMemos(ctx context.Context) {
 	follows := func() bool {
 		role := e.host().Role()
 		return role.Role == contract.RoleStandby && role.MasterID != ""
@@ -43,7 +43,7 @@ func (e *engine) copyMarks(ctx context.Context) {
 		}
 		return fmt.Sprint(found.State.Position)
 	}
-	e.setup.values.CopyMarks(ctx, position, func(ctx context.Context, name string) string {
+	e.setup.values.CopyMemos(ctx, position, func(ctx context.Context, name string) string {
 		if follows() {
 			if text, inSync := e.mirrored(ctx, name); inSync && follows() {
 				return text
@@ -63,7 +63,7 @@ func (e *engine) memory() *ports.Memory {
 	return nil
 }
 
-func (m mark) LoadState(ctx context.Context) (string, error) {
+func (m memo) LoadState(ctx context.Context) (string, error) {
 	if memory := m.memory(); memory != nil {
 		return memory.Recall(m.name), nil
 	}
@@ -71,7 +71,7 @@ func (m mark) LoadState(ctx context.Context) (string, error) {
 	return text, nil
 }
 
-func (m mark) SaveState(ctx context.Context, text string) error {
+func (m memo) SaveState(ctx context.Context, text string) error {
 	if memory := m.memory(); memory != nil {
 		_ = memory.Remember(ctx, m.name, text) // the engine logs a failure, and the next save repeats the write
 	}

@@ -9,54 +9,54 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A mark is an entry of the mirror that is not a message, but a note for the next master. Marks are replicated and stored like messages.
+// A memo is an entry of the mirror that is not a message, but information for the next master. Memos are replicated and stored like messages.
 
-// The ids of marks.
+// The ids of memos.
 const (
 	// StopPrefix is followed by the id of a workflow that an operator has stopped.
 	StopPrefix = "understudy/stopped/"
-	// markPrefix begins the ids of all other marks: no path of a workflow has two slashes in a row.
-	markPrefix = "understudy//"
+	// memoPrefix begins the ids of all other memos: no path of a workflow has two slashes in a row.
+	memoPrefix = "understudy//"
 	// TrialPrefix is followed by the id of a message that may crash nodes, while a component works on it.
-	TrialPrefix = markPrefix + "trial/"
+	TrialPrefix = memoPrefix + "trial/"
 	// CorrectionPrefix is followed by the id of a failed message that an operator has edited.
-	CorrectionPrefix = markPrefix + "corrected/"
+	CorrectionPrefix = memoPrefix + "corrected/"
 	// SplitPrefix is followed by the id of a split-off part that has ended before its parent.
-	SplitPrefix = markPrefix + "split/"
+	SplitPrefix = memoPrefix + "split/"
 	// NotePrefix is followed by the quoted id of a message and the key of one of its Notes.
 	NotePrefix = cluster.NotePrefix
 	// MemoryPrefix is followed by the path of a component, see Memory.
-	MemoryPrefix = markPrefix + "memory/"
-	// GroupPrefix is followed by the name of a queue and the key of a closed group. cluster.MemberPrefix and the MarkPrefix
-	// of other packages begin with markPrefix too.
-	GroupPrefix = markPrefix + "group/"
-	// RestoredMark describes the backup that the mirror was restored from.
-	RestoredMark = markPrefix + "restored"
-	// SurvivedMark lists, one a line, the terms of masters that stopped cleanly with messages in flight. These terms do not count against
+	MemoryPrefix = memoPrefix + "memory/"
+	// GroupPrefix is followed by the name of a queue and the key of a closed group. cluster.MemberPrefix and the MemoPrefix
+	// of other packages begin with memoPrefix too.
+	GroupPrefix = memoPrefix + "group/"
+	// RestoredMemo describes the backup that the mirror was restored from.
+	RestoredMemo = memoPrefix + "restored"
+	// SurvivedMemo lists, one a line, the terms of masters that stopped cleanly with messages in flight. These terms do not count against
 	// the messages.
-	SurvivedMark = markPrefix + "survived"
+	SurvivedMemo = memoPrefix + "survived"
 )
 
-// IsMark reports whether an entry of the mirror is a mark: no message, but a note for the next master.
-func IsMark(messageID string) bool {
-	return strings.HasPrefix(messageID, StopPrefix) || strings.HasPrefix(messageID, markPrefix)
+// IsMemo reports whether an entry of the mirror is a memo: no message, but information for the next master.
+func IsMemo(messageID string) bool {
+	return strings.HasPrefix(messageID, StopPrefix) || strings.HasPrefix(messageID, memoPrefix)
 }
 
-// NewMark returns the change that creates a mark. It leaves an existing one as it is.
-func NewMark(id, text string) cluster.Op {
+// NewMemo returns the change that creates a memo. It leaves an existing one as it is.
+func NewMemo(id, text string) cluster.Op {
 	return cluster.Op{Kind: cluster.OpReceived, MessageID: id, Payload: []byte(text)}
 }
 
-// WriteMark creates a mark in the mirror, or replaces its text.
-func WriteMark(ctx context.Context, mirror Mirror, id, text string) error {
+// WriteMemo creates a memo in the mirror, or replaces its text.
+func WriteMemo(ctx context.Context, mirror Mirror, id, text string) error {
 	if err := Commit(ctx, mirror, Stepped(id, "written", []byte(text))).Err; !errors.Is(err, ErrRefused) {
 		return err
 	}
-	return Commit(ctx, mirror, NewMark(id, text)).Err
+	return Commit(ctx, mirror, NewMemo(id, text)).Err
 }
 
-// StopMark reports whether an entry of the mirror marks a workflow as stopped by an operator, and returns the id of that workflow.
-func StopMark(messageID string) (workflow string, ok bool) {
+// StopMemo reports whether an entry of the mirror records that an operator has stopped a workflow, and returns the id of that workflow.
+func StopMemo(messageID string) (workflow string, ok bool) {
 	return strings.CutPrefix(messageID, StopPrefix)
 }
 
@@ -75,10 +75,10 @@ type Memory struct {
 	write func(ctx context.Context, id, text string) error
 
 	mu    sync.Mutex
-	texts map[string]string // by the id of the mark; guarded by mu
+	texts map[string]string // by the id of the memo; guarded by mu
 }
 
-// NewMemory returns the Memory of a term that began with these entries in the mirror. write commits a mark.
+// NewMemory returns the Memory of a term that began with these entries in the mirror. write commits a memo.
 func NewMemory(entries []Entry, write func(ctx context.Context, id, text string) error) *Memory {
 	m := &Memory{write: write, texts: map[string]string{}}
 	for _, e := range entries {

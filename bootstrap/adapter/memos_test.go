@@ -29,11 +29,11 @@ func TestStopsOutliveTheMaster(t *testing.T) {
 		if _, err := a.StopWorkflows(within(t, time.Minute), "one"); err != nil {
 			t.Error(err)
 		}
-		marks := w.inMirror()
-		if len(marks) != 1 || marks[0].State != cluster.EntryHeld || !strings.Contains(marks[0].Reason, "bootstrap workflow start one") {
-			t.Fatalf("%+v", marks)
+		memos := w.inMirror()
+		if len(memos) != 1 || memos[0].State != cluster.EntryHeld || !strings.Contains(memos[0].Reason, "bootstrap workflow start one") {
+			t.Fatalf("%+v", memos)
 		}
-		if workflow, ok := ports.StopMark(marks[0].MessageID); !ok || workflow != "one" {
+		if workflow, ok := ports.StopMemo(memos[0].MessageID); !ok || workflow != "one" {
 			t.Error(workflow, ok)
 		}
 		stop(t, a)
@@ -41,7 +41,7 @@ func TestStopsOutliveTheMaster(t *testing.T) {
 		one, _, three := w.sources()
 		now := time.Now()
 		inFlight := []ports.Entry{
-			marks[0],
+			memos[0],
 			{Entry: cluster.Entry{MessageID: "m1", WorkflowID: "one", State: cluster.EntryReceived, Payload: encode("m1"), Received: now}},
 			{Entry: cluster.Entry{MessageID: "m2", WorkflowID: "one", State: cluster.EntryHeld, Payload: encode("m2"), Received: now, Reason: "no service"}},
 			{Entry: cluster.Entry{MessageID: "m3", WorkflowID: "three", State: cluster.EntryReceived, Payload: encode("m3"), Received: now}},
@@ -71,7 +71,7 @@ func TestStopsOutliveTheMaster(t *testing.T) {
 			t.Error(w.calls())
 		}
 		if left := w.inMirror(); len(left) != 1 || left[0].MessageID != "m2" {
-			t.Errorf("the mark is left: %+v", left)
+			t.Errorf("the memo is left: %+v", left)
 		}
 		stop(t, a)
 		if left := w.inMirror(); len(left) != 1 {
@@ -168,13 +168,13 @@ func TestStopThatTheMirrorDoesNotTake(t *testing.T) {
 }
 
 // A node that led alone and comes back does not stop what works here.
-func TestMarkOfAReturningNode(t *testing.T) {
+func TestMemoOfAReturningNode(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.sources()
 		a := w.start(t, twoChannels)
-		mark := ports.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryHeld}}
-		w.entries[mark.MessageID] = mark
-		if err := a.TakeUp(t.Context(), []ports.Entry{mark}); err != nil {
+		memo := ports.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryHeld}}
+		w.entries[memo.MessageID] = memo
+		if err := a.TakeUp(t.Context(), []ports.Entry{memo}); err != nil {
 			t.Error(err)
 		}
 		if got := states(a); got != "one started, two started, three started" || len(w.inMirror()) != 0 {
@@ -187,7 +187,7 @@ func TestMarkOfAReturningNode(t *testing.T) {
 	})
 }
 
-// The mark of a removed workflow goes with it.
+// The memo of a removed workflow goes with it.
 func TestReloadForgetsStops(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.sources()

@@ -7,35 +7,35 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// A workflow that an operator has stopped stays stopped under every master. So the mirror has a mark for each such workflow: an entry
-// without a workflow, under an id that no message has. Marks go where messages go: to every standby, into snapshots, onto disk with
+// A workflow that an operator has stopped stays stopped under every master. So the mirror has a memo for each such workflow: an entry
+// without a workflow, under an id that no message has. Memos go where messages go: to every standby, into snapshots, onto disk with
 // cachesync.store=disk. Without a mirror the stop ends with the term.
 
-// stopMarks are those of one run. The adapter's lifecycle lock guards them.
-type stopMarks struct {
+// stopMemos are those of one run. The adapter's lifecycle lock guards them.
+type stopMemos struct {
 	*run
 	stopped map[string]bool
 }
 
-// mark lets the mirror remember that a workflow is stopped.
-func (s stopMarks) mark(ctx context.Context, workflow string) error {
+// add lets the mirror remember that a workflow is stopped.
+func (s stopMemos) add(ctx context.Context, workflow string) error {
 	id := ports.StopPrefix + workflow
 	if s.stopped[workflow] {
 		return nil
 	}
 	ctx, cancel := s.writeContext(ctx)
 	defer cancel()
-	// The hold lets operators see the mark. A mirror that refuses it either has the mark anyway or stores nothing.
+	// The hold lets operators see the memo. A mirror that refuses it either has the memo anyway or stores nothing.
 	hold := ports.Held(id, "an operator has stopped the workflow "+workflow+"; bootstrap workflow start "+workflow+" ends this")
-	if _, err := s.writer().Try(ctx, ports.NewMark(id, ""), hold); err != nil {
+	if _, err := s.writer().Try(ctx, ports.NewMemo(id, ""), hold); err != nil {
 		return fmt.Errorf("workflow %s: the mirror could not record that it is stopped, so the next master would start it: %w", workflow, err)
 	}
 	s.stopped[workflow] = true
 	return nil
 }
 
-// unmark lets the mirror forget the stop of a workflow.
-func (s stopMarks) unmark(ctx context.Context, workflow string) error {
+// remove lets the mirror forget the stop of a workflow.
+func (s stopMemos) remove(ctx context.Context, workflow string) error {
 	if !s.stopped[workflow] {
 		return nil
 	}
@@ -50,8 +50,8 @@ func (s stopMarks) unmark(ctx context.Context, workflow string) error {
 	return nil
 }
 
-// writeContext returns a context for writing a stop mark. That must be tried even if ctx has ended, and has a short time of its own.
-func (s stopMarks) writeContext(ctx context.Context) (context.Context, context.CancelFunc) {
+// writeContext returns a context for writing a stop memo. That must be tried even if ctx has ended, and has a short time of its own.
+func (s stopMemos) writeContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Grace)
 	stop := context.AfterFunc(s.Receiving, cancel)
 	return ctx, func() {
@@ -60,11 +60,11 @@ func (s stopMarks) writeContext(ctx context.Context) (context.Context, context.C
 	}
 }
 
-// takeUp removes the mark of a stop on a node that led alone: it does not count here.
-func (s stopMarks) takeUp(ctx context.Context, mark string) {
-	if workflow, is := ports.StopMark(mark); is && s.adapter.unit(workflow) != nil && !s.stopped[workflow] {
+// takeUp removes the memo of a stop on a node that led alone: it does not count here.
+func (s stopMemos) takeUp(ctx context.Context, memo string) {
+	if workflow, is := ports.StopMemo(memo); is && s.adapter.unit(workflow) != nil && !s.stopped[workflow] {
 		s.stopped[workflow] = true
-		err := s.unmark(ctx, workflow)
+		err := s.remove(ctx, workflow)
 		s.Log.Warn("a workflow was stopped by an operator on a node that led alone; it is not stopped here", "workflow", workflow, "error", err)
 	}
 }

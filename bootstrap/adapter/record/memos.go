@@ -10,25 +10,25 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Mark is the parsed id of a mark that belongs to a message. Key is set for a note.
-type Mark struct{ Prefix, MessageID, Key string }
+// Memo is the parsed id of a memo that belongs to a message. Key is set for a note.
+type Memo struct{ Prefix, MessageID, Key string }
 
-// NoteMark returns the id of the mark that holds a note.
-func NoteMark(id, key string) string { return cluster.NoteMark(id, key) }
+// NoteMemo returns the id of the memo that holds a note.
+func NoteMemo(id, key string) string { return cluster.NoteMemo(id, key) }
 
-// ParseMark returns the zero value for the id of a message, or of a mark that belongs to none.
-func ParseMark(id string) Mark {
+// ParseMemo returns the zero value for the id of a message, or of a memo that belongs to none.
+func ParseMemo(id string) Memo {
 	if rest, is := strings.CutPrefix(id, ports.NotePrefix); is {
-		quoted, _ := strconv.QuotedPrefix(rest) // NoteMark has written it
+		quoted, _ := strconv.QuotedPrefix(rest) // NoteMemo has written it
 		id, _ = strconv.Unquote(quoted)
-		return Mark{Prefix: ports.NotePrefix, MessageID: id, Key: rest[len(quoted):]}
+		return Memo{Prefix: ports.NotePrefix, MessageID: id, Key: rest[len(quoted):]}
 	}
 	for _, prefix := range []string{ports.TrialPrefix, ports.CorrectionPrefix, ports.SplitPrefix} {
 		if rest, is := strings.CutPrefix(id, prefix); is {
-			return Mark{Prefix: prefix, MessageID: rest}
+			return Memo{Prefix: prefix, MessageID: rest}
 		}
 	}
-	return Mark{}
+	return Memo{}
 }
 
 // FailedStep names the step that has failed a part. The id of a part has only the number of that step, which belongs to another step once
@@ -52,8 +52,8 @@ func FailedStepOf(part, parent *ports.Entry) FailedStep {
 
 const orEarlier = " or earlier"
 
-// SplitMark returns the change that creates the mark of a split-off part which ends before its parent.
-func SplitMark(id string, by FailedStep) cluster.Op {
+// SplitMemo returns the change that creates the memo of a split-off part which ends before its parent.
+func SplitMemo(id string, by FailedStep) cluster.Op {
 	text := by.ID
 	if by.OrEarlier {
 		text += orEarlier
@@ -61,10 +61,10 @@ func SplitMark(id string, by FailedStep) cluster.Op {
 	if by.Part != 0 {
 		text += "\n" + by.Part.String()
 	}
-	return ports.NewMark(ports.SplitPrefix+id, text)
+	return ports.NewMemo(ports.SplitPrefix+id, text)
 }
 
-// ParseFailedStep reads the text of a SplitMark.
+// ParseFailedStep reads the text of a SplitMemo.
 func ParseFailedStep(text string) FailedStep {
 	text, key, _ := strings.Cut(text, "\n")
 	part, _ := strconv.ParseUint(key, 16, 64) // 0 without one
@@ -72,7 +72,7 @@ func ParseFailedStep(text string) FailedStep {
 	return FailedStep{ID: id, OrEarlier: vague, Part: ports.Digest(part)}
 }
 
-// Correction is an operator's edit as a mark in the mirror: one line of JSON, then the payload. The mark takes the place of the message's
+// Correction is an operator's edit as a memo in the mirror: one line of JSON, then the payload. The memo takes the place of the message's
 // entry, until a service has recorded its result of the corrected message.
 type Correction struct {
 	// Edited identifies the edit by its time, in Unix nanoseconds.
@@ -82,30 +82,30 @@ type Correction struct {
 	Payload []byte `json:"-"`
 }
 
-// String returns the text of the mark.
+// String returns the text of the memo.
 func (c Correction) String() string {
 	header, _ := json.Marshal(c) // it has a number and a text
 	return string(header) + "\n" + string(c.Payload)
 }
 
 // ParseCorrection is the inverse of Correction.String.
-func ParseCorrection(mark []byte) (Correction, error) {
-	header, payload, _ := bytes.Cut(mark, []byte("\n"))
+func ParseCorrection(memo []byte) (Correction, error) {
+	header, payload, _ := bytes.Cut(memo, []byte("\n"))
 	c := Correction{Payload: payload}
 	err := json.Unmarshal(header, &c)
 	return c, err
 }
 
-// InsertionMark returns the mark that is in the mirror while a message from the failed-message store is written to it. That takes several
-// changes, and without the last one the entry looks like that of a message to replay. The mark is that of a trial, with the reason of the
+// InsertionMemo returns the memo that is in the mirror while a message from the failed-message store is written to it. That takes several
+// changes, and without the last one the entry looks like that of a message to replay. The memo is that of a trial, with the reason of the
 // failure as its text, so a master of an earlier version holds the message.
-func InsertionMark(failed *ports.Entry) ports.Entry {
+func InsertionMemo(failed *ports.Entry) ports.Entry {
 	return ports.Entry{Entry: cluster.Entry{MessageID: ports.TrialPrefix + failed.MessageID, State: cluster.EntryReceived, Payload: []byte(failed.Reason)}}
 }
 
-// IsHalfInserted reports whether a crash has interrupted the insertion of an entry. mark is the text of its trial mark, if it has one. Such
+// IsHalfInserted reports whether a crash has interrupted the insertion of an entry. memo is the text of its trial memo, if it has one. Such
 // an entry may lack its step, and has to be released: the store that it came from still has the message.
-func IsHalfInserted(e *ports.Entry, mark string) bool {
-	_, inserting := ParseFailure(mark)
+func IsHalfInserted(e *ports.Entry, memo string) bool {
+	_, inserting := ParseFailure(memo)
 	return inserting && e.State != cluster.EntryHeld && !e.FinishedElsewhere
 }
