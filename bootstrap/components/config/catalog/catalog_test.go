@@ -80,22 +80,6 @@ func TestManualIsCurrent(t *testing.T) {
 	}
 }
 
-// The pages on HTTP group its many options by hand.
-func TestManualNamesEveryOptionOfHTTP(t *testing.T) {
-	entries, err := factory(t).Catalog()
-	must(t, err)
-	all, folder := pages(t), filepath.Join(root, "docs", "components")
-	page := all[filepath.Join(folder, "http.md")] + all[filepath.Join(folder, "http-consumer.md")] + all[filepath.Join(folder, "http-logins.md")]
-	page += all[filepath.Join(folder, "http_file.md")]
-	for _, entry := range entries {
-		for _, option := range entry.Options {
-			if strings.HasPrefix(entry.Name, "http") && entry.Name != "http_poll" && entry.Registered && !strings.Contains(page, "`"+option.Name) {
-				t.Errorf("%s %s: the manual does not name %s", entry.Kind, entry.Name, option.Name)
-			}
-		}
-	}
-}
-
 // validator returns a function that lists what an independent validator finds wrong with an adapter file.
 func validator(t *testing.T) func(file any) string {
 	t.Helper()

@@ -18,6 +18,7 @@ import (
 //	<!-- generated: options sql common -->      the options that all kinds of sql have alike
 //	<!-- generated: options sql producer -->    the other options of the producer
 //	<!-- generated: options fs producer with s3 -->    those of them that s3 has too; "without s3" is the rest
+//	<!-- generated: options sql service without producer -->    the same, compared with another kind of sql
 //	<!-- generated: guarantees -->              what a takeover and an old master can cause, from the declarations
 //	<!-- generated: warnings -->                the warnings of the check
 var generated = regexp.MustCompile(`(?m)^<!-- generated: ([\w -]+) -->\n\n?(?:\|.*\n)*`)
@@ -35,10 +36,7 @@ func Refresh(page string, entries []Entry) (string, error) {
 		} else if len(words) == 3 && words[0] == "options" {
 			table = optionTable(optionsOf(entries, words[1], words[2]))
 		} else if len(words) == 5 && words[0] == "options" {
-			others := optionsOf(entries, words[4], words[2])
-			if len(others) == 0 { // the other side of a pair with two names, such as imap and smtp
-				others = slices.Concat(optionsOf(entries, words[4], "consumer"), optionsOf(entries, words[4], "producer"))
-			}
+			others := comparedOptions(entries, words[1], words[2], words[4])
 			table = optionTable(slices.DeleteFunc(optionsOf(entries, words[1], words[2]), func(option component.Option) bool {
 				return hasOption(others, option) != (words[3] == "with")
 			}))
@@ -49,6 +47,18 @@ func Refresh(page string, entries []Entry) (string, error) {
 		return "<!-- generated: " + what + " -->\n\n" + table
 	})
 	return page, errors.Join(errs...)
+}
+
+// comparedOptions returns the options with which those of one kind of a component are compared. other is a component or a kind.
+func comparedOptions(entries []Entry, name, kind, other string) []component.Option {
+	if other == "consumer" || other == "producer" {
+		return optionsOf(entries, name, other)
+	}
+	if options := optionsOf(entries, other, kind); len(options) > 0 {
+		return options
+	}
+	// The other side of a pair with two names, such as imap and smtp.
+	return slices.Concat(optionsOf(entries, other, "consumer"), optionsOf(entries, other, "producer"))
 }
 
 // optionsOf returns the options that all kinds of a component share, for the kind "common", or else the other options of one kind.
@@ -70,9 +80,22 @@ func optionsOf(entries []Entry, name, kind string) (options []component.Option) 
 	return options
 }
 
-// ManualOptions returns options as the manual shows them: without the inner ones of an option that refers to the table of a service.
+// isHTTPLogin reports whether an option is one of those for logins and TLS that all HTTP clients share. The manual has one table of them.
+func isHTTPLogin(option component.Option) bool {
+	if option.Type == component.TypeObject {
+		return slices.Contains([]string{"basic_auth", "oauth2", "oauth", "jwt", "session", "tls"}, option.Name)
+	}
+	return option.Name == "bearer_token"
+}
+
+// hasOneValue reports whether an option accepts only its default, so that nobody needs to know it.
+func hasOneValue(option component.Option) bool {
+	return slices.Contains([]string{"padded-headers", "retry_rejected", "special-values", "trim-quoted", "zoned-times"}, option.Name)
+}
+
+// ManualOptions returns the options that generated tables show. An option that refers to the table of a service has no inner ones there.
 func ManualOptions(options []component.Option) []component.Option {
-	options = slices.Clone(options)
+	options = slices.DeleteFunc(slices.Clone(options), func(o component.Option) bool { return isHTTPLogin(o) || hasOneValue(o) })
 	for i := range options {
 		if slices.Contains([]string{"csv", "xlsx", "fixed", "edi"}, options[i].Name) {
 			options[i].Options = nil

@@ -43,7 +43,7 @@ func FetcherOptions() []component.Option {
 	options[slices.IndexFunc(options, func(o component.Option) bool { return o.Name == "timeout" })].Default = "30s"
 	own := []component.Option{
 		{Name: "payload", Type: component.TypeTemplate, Doc: "The body of each request."},
-		textOption("verdict", "A mapping that [judges each response](#failures): `temporary` or `refused` for an error. Without a result, the status decides."),
+		textOption("verdict", "A mapping that [judges each response](#after-a-failure): `temporary` or `refused` for an error. Without a result, the status decides."),
 		{
 			Name: "empty-parameters", Type: component.TypeString, Default: "omit", Choices: []string{"send", "omit"},
 			Doc: "What happens to a parameter of `url` whose expression is empty, such as `@page` in the first request.",
