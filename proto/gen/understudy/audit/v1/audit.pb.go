@@ -226,7 +226,9 @@ type Subject struct {
 	// What has happened to the message: done, failed, refused, not started, unknown, or an outcome of a retry. Empty before version 0.9.0.
 	Outcome string `protobuf:"bytes,5,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// The reason of a failure, a warning, or the id of a copy.
-	Detail        string `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	Detail string `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	// What the next master looks for if the result is lost: the id of a copy, or the digest of an edited part. It is not listed.
+	Evidence      string `protobuf:"bytes,7,opt,name=evidence,proto3" json:"evidence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +301,13 @@ func (x *Subject) GetOutcome() string {
 func (x *Subject) GetDetail() string {
 	if x != nil {
 		return x.Detail
+	}
+	return ""
+}
+
+func (x *Subject) GetEvidence() string {
+	if x != nil {
+		return x.Evidence
 	}
 	return ""
 }
@@ -772,7 +781,7 @@ const file_understudy_audit_v1_audit_proto_rawDesc = "" +
 	"\bsequence\x18\x0f \x01(\x03R\bsequence\x12\x1f\n" +
 	"\vrequest_key\x18\x10 \x01(\x06R\n" +
 	"requestKey\x12\x16\n" +
-	"\x06answer\x18\x11 \x01(\fR\x06answer\"\xa3\x01\n" +
+	"\x06answer\x18\x11 \x01(\fR\x06answer\"\xbf\x01\n" +
 	"\aSubject\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x12\n" +
@@ -780,7 +789,8 @@ const file_understudy_audit_v1_audit_proto_rawDesc = "" +
 	"\tparent_id\x18\x03 \x01(\tR\bparentId\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\x12\x18\n" +
 	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\"\x8e\x01\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x1a\n" +
+	"\bevidence\x18\a \x01(\tR\bevidence\"\x8e\x01\n" +
 	"\x04Edit\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\rR\x04part\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x1b\n" +

@@ -3636,7 +3636,9 @@ type InflightMessage struct {
 	// The mirror of this node has it.
 	Mirrored bool `protobuf:"varint,15,opt,name=mirrored,proto3" json:"mirrored,omitempty"`
 	// The earlier message with the same value of order-by that it waits for.
-	Behind        string `protobuf:"bytes,70,opt,name=behind,proto3" json:"behind,omitempty"`
+	Behind string `protobuf:"bytes,70,opt,name=behind,proto3" json:"behind,omitempty"`
+	// For DropInflightRequest and FailInflightRequest. Only the master has it, and a list lacks it for a message that waits for an operator.
+	Version       string `protobuf:"bytes,27,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3779,6 +3781,13 @@ func (x *InflightMessage) GetMirrored() bool {
 func (x *InflightMessage) GetBehind() string {
 	if x != nil {
 		return x.Behind
+	}
+	return ""
+}
+
+func (x *InflightMessage) GetVersion() string {
+	if x != nil {
+		return x.Version
 	}
 	return ""
 }
@@ -4802,7 +4811,10 @@ type DropInflightRequest struct {
 	// The operator, for the log.
 	Who string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
 	// Why the message is dropped, for the log.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// That of the message that was shown. If it is set, the request is refused (ABORTED) when the message has passed another service, has
+	// failed or was corrected, or has another master.
+	Version       string `protobuf:"bytes,27,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4868,6 +4880,13 @@ func (x *DropInflightRequest) GetWho() string {
 func (x *DropInflightRequest) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *DropInflightRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
 	}
 	return ""
 }
@@ -4953,7 +4972,9 @@ type FailInflightRequest struct {
 	// The operator, for the log.
 	Who string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
 	// Why the message is failed; it becomes part of its error.
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// As in DropInflightRequest.
+	Version       string `protobuf:"bytes,27,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5012,6 +5033,13 @@ func (x *FailInflightRequest) GetWho() string {
 func (x *FailInflightRequest) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *FailInflightRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
 	}
 	return ""
 }
@@ -5168,7 +5196,9 @@ type ControlWorkflowsRequest struct {
 	// How long what is under way may take to be finished; 0 for the node's stop.timeout.
 	TimeoutNanos int64 `protobuf:"varint,3,opt,name=timeout_nanos,json=timeoutNanos,proto3" json:"timeout_nanos,omitempty"`
 	// Who asks, for the log.
-	Who           string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
+	Who string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
+	// As in HandoverRequest.
+	Term          *v12.Term `protobuf:"bytes,27,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5229,6 +5259,13 @@ func (x *ControlWorkflowsRequest) GetWho() string {
 		return x.Who
 	}
 	return ""
+}
+
+func (x *ControlWorkflowsRequest) GetTerm() *v12.Term {
+	if x != nil {
+		return x.Term
+	}
+	return nil
 }
 
 type ControlWorkflowsResponse struct {
@@ -7678,7 +7715,9 @@ type PauseRequest struct {
 	// True pauses the election, and false resumes it.
 	On bool `protobuf:"varint,1,opt,name=on,proto3" json:"on,omitempty"`
 	// Who asks, for the log.
-	Who           string `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"`
+	Who string `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"`
+	// As in HandoverRequest.
+	Term          *v12.Term `protobuf:"bytes,27,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7725,6 +7764,13 @@ func (x *PauseRequest) GetWho() string {
 		return x.Who
 	}
 	return ""
+}
+
+func (x *PauseRequest) GetTerm() *v12.Term {
+	if x != nil {
+		return x.Term
+	}
+	return nil
 }
 
 type PauseResponse struct {
@@ -10942,7 +10988,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0eformat_version\x18\v \x01(\rR\rformatVersion\x12\x1f\n" +
 	"\vfile_digest\x18\x14 \x01(\tR\n" +
 	"fileDigest\"\x15\n" +
-	"\x13AdoptFailedResponse\"\xd4\x03\n" +
+	"\x13AdoptFailedResponse\"\xee\x03\n" +
 	"\x0fInflightMessage\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
@@ -10961,7 +11007,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\anode_id\x18\r \x01(\tR\x06nodeId\x12-\n" +
 	"\x12possible_duplicate\x18\x0e \x01(\bR\x11possibleDuplicate\x12\x1a\n" +
 	"\bmirrored\x18\x0f \x01(\bR\bmirrored\x12\x16\n" +
-	"\x06behind\x18F \x01(\tR\x06behind\"^\n" +
+	"\x06behind\x18F \x01(\tR\x06behind\x12\x18\n" +
+	"\aversion\x18\x1b \x01(\tR\aversion\"^\n" +
 	"\x13ListInflightRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
@@ -11033,7 +11080,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\aoutcome\x18\x01 \x01(\tR\aoutcome\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
 	"\n" +
-	"message_id\x18\x03 \x01(\tR\tmessageId\"\x93\x01\n" +
+	"message_id\x18\x03 \x01(\tR\tmessageId\"\xad\x01\n" +
 	"\x13DropInflightRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x14\n" +
@@ -11041,20 +11088,22 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"wait_nanos\x18\x03 \x01(\x03R\twaitNanos\x12\x10\n" +
 	"\x03who\x18\x04 \x01(\tR\x03who\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\x9a\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x18\n" +
+	"\aversion\x18\x1b \x01(\tR\aversion\"\x9a\x01\n" +
 	"\x14DropInflightResponse\x12\x18\n" +
 	"\adropped\x18\x01 \x01(\bR\adropped\x12-\n" +
 	"\x12possible_duplicate\x18\x02 \x01(\bR\x11possibleDuplicate\x12\x1a\n" +
 	"\bworkflow\x18\x03 \x01(\tR\bworkflow\x12\x1d\n" +
 	"\n" +
-	"message_id\x18\x04 \x01(\tR\tmessageId\"}\n" +
+	"message_id\x18\x04 \x01(\tR\tmessageId\"\x97\x01\n" +
 	"\x13FailInflightRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1d\n" +
 	"\n" +
 	"wait_nanos\x18\x02 \x01(\x03R\twaitNanos\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\tR\x03who\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"M\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x18\n" +
+	"\aversion\x18\x1b \x01(\tR\aversion\"M\n" +
 	"\x14FailInflightResponse\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x16\n" +
@@ -11062,12 +11111,13 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rBackupRequest\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"t\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xa5\x01\n" +
 	"\x17ControlWorkflowsRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04stop\x18\x02 \x01(\bR\x04stop\x12#\n" +
 	"\rtimeout_nanos\x18\x03 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
-	"\x03who\x18\x04 \x01(\tR\x03who\"{\n" +
+	"\x03who\x18\x04 \x01(\tR\x03who\x12/\n" +
+	"\x04term\x18\x1b \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\"{\n" +
 	"\x18ControlWorkflowsResponse\x12C\n" +
 	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"j\n" +
@@ -11263,10 +11313,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"unfinished\x18\a \x03(\tR\n" +
 	"unfinished\x12\x12\n" +
 	"\x04fate\x18\b \x01(\tR\x04fate\x12)\n" +
-	"\x10unfinished_count\x18\t \x01(\rR\x0funfinishedCount\"0\n" +
+	"\x10unfinished_count\x18\t \x01(\rR\x0funfinishedCount\"a\n" +
 	"\fPauseRequest\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x10\n" +
-	"\x03who\x18\x02 \x01(\tR\x03who\"\x88\x01\n" +
+	"\x03who\x18\x02 \x01(\tR\x03who\x12/\n" +
+	"\x04term\x18\x1b \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\"\x88\x01\n" +
 	"\rPauseResponse\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\x12\x1b\n" +
 	"\tpaused_by\x18\x02 \x01(\tR\bpausedBy\x12B\n" +
@@ -11750,11 +11801,11 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*Outcomes)(nil),                      // 146: understudy.control.v1.Outcomes
 	(*v12.Position)(nil),                  // 147: understudy.cluster.v1.Position
 	(*v1.Stage)(nil),                      // 148: understudy.history.v1.Stage
-	(*ReplayOptions)(nil),                 // 149: understudy.control.v1.ReplayOptions
-	(*ReplayReport)(nil),                  // 150: understudy.control.v1.ReplayReport
-	(*ReplayJob)(nil),                     // 151: understudy.control.v1.ReplayJob
-	(*ReplayJobState)(nil),                // 152: understudy.control.v1.ReplayJobState
-	(*v12.Term)(nil),                      // 153: understudy.cluster.v1.Term
+	(*v12.Term)(nil),                      // 149: understudy.cluster.v1.Term
+	(*ReplayOptions)(nil),                 // 150: understudy.control.v1.ReplayOptions
+	(*ReplayReport)(nil),                  // 151: understudy.control.v1.ReplayReport
+	(*ReplayJob)(nil),                     // 152: understudy.control.v1.ReplayJob
+	(*ReplayJobState)(nil),                // 153: understudy.control.v1.ReplayJobState
 	(*v13.HeardAge)(nil),                  // 154: understudy.failover.v1.HeardAge
 	(*IncidentQuery)(nil),                 // 155: understudy.control.v1.IncidentQuery
 	(v13.Role)(0),                         // 156: understudy.failover.v1.Role
@@ -11893,161 +11944,163 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	27,  // 113: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
 	39,  // 114: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
 	7,   // 115: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	89,  // 116: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	53,  // 117: understudy.control.v1.CountersResponse.counters:type_name -> understudy.control.v1.Counter
-	56,  // 118: understudy.control.v1.WorkflowChangesResponse.changes:type_name -> understudy.control.v1.ListState
-	57,  // 119: understudy.control.v1.ListState.last:type_name -> understudy.control.v1.ListReport
-	60,  // 120: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
-	60,  // 121: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
-	64,  // 122: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	65,  // 123: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	149, // 124: understudy.control.v1.DeployRequest.replay:type_name -> understudy.control.v1.ReplayOptions
-	64,  // 125: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	150, // 126: understudy.control.v1.DeployResponse.replay:type_name -> understudy.control.v1.ReplayReport
-	71,  // 127: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	71,  // 128: understudy.control.v1.ExchangeReleaseRequest.base:type_name -> understudy.control.v1.ReleaseRecord
-	71,  // 129: understudy.control.v1.ExchangeReleaseRequest.claim:type_name -> understudy.control.v1.ReleaseRecord
-	151, // 130: understudy.control.v1.ExchangeReleaseRequest.replay:type_name -> understudy.control.v1.ReplayJob
-	71,  // 131: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	65,  // 132: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	152, // 133: understudy.control.v1.ExchangeReleaseResponse.replay:type_name -> understudy.control.v1.ReplayJobState
-	75,  // 134: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	153, // 135: understudy.control.v1.HandoverRequest.term:type_name -> understudy.cluster.v1.Term
-	153, // 136: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	153, // 137: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	154, // 138: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	155, // 139: understudy.control.v1.StatusRequest.incidents:type_name -> understudy.control.v1.IncidentQuery
-	117, // 140: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
-	102, // 141: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	94,  // 142: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	93,  // 143: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	90,  // 144: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	60,  // 145: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
-	56,  // 146: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
-	23,  // 147: understudy.control.v1.WorkflowStatus.distinct:type_name -> understudy.control.v1.DistinctCounts
-	146, // 148: understudy.control.v1.WorkflowStatus.outcomes:type_name -> understudy.control.v1.Outcomes
-	92,  // 149: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	95,  // 150: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	95,  // 151: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	153, // 152: understudy.control.v1.ControlProgramRequest.term:type_name -> understudy.cluster.v1.Term
-	98,  // 153: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	118, // 154: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	156, // 155: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	153, // 156: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	89,  // 157: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	95,  // 158: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	157, // 159: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	158, // 160: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	98,  // 161: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	68,  // 162: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	91,  // 163: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	91,  // 164: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	86,  // 165: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	101, // 166: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	159, // 167: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	21,  // 168: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	103, // 169: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
-	85,  // 170: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
-	106, // 171: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	107, // 172: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	108, // 173: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
-	111, // 174: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
-	109, // 175: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
-	84,  // 176: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	78,  // 177: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	80,  // 178: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	76,  // 179: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	82,  // 180: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 181: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 182: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 183: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 184: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	16,  // 185: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	18,  // 186: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	28,  // 187: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	30,  // 188: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
-	38,  // 189: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	41,  // 190: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	43,  // 191: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	45,  // 192: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	47,  // 193: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	160, // 194: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	161, // 195: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	129, // 196: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	162, // 197: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	163, // 198: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	49,  // 199: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	58,  // 200: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	54,  // 201: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
-	51,  // 202: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
-	122, // 203: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
-	123, // 204: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
-	124, // 205: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
-	125, // 206: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
-	34,  // 207: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
-	36,  // 208: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
-	99,  // 209: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
-	96,  // 210: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	164, // 211: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
-	61,  // 212: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	62,  // 213: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	66,  // 214: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	165, // 215: understudy.control.v1.ControlService.ReplayProgress:input_type -> understudy.control.v1.ReplayProgressRequest
-	72,  // 216: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	119, // 217: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	120, // 218: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
-	166, // 219: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	104, // 220: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	102, // 221: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	79,  // 222: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	81,  // 223: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	77,  // 224: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	83,  // 225: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 226: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 227: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 228: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 229: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	17,  // 230: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	19,  // 231: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	29,  // 232: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	31,  // 233: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
-	40,  // 234: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	42,  // 235: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	44,  // 236: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	46,  // 237: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	48,  // 238: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	167, // 239: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	168, // 240: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	141, // 241: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	169, // 242: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	170, // 243: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	50,  // 244: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	59,  // 245: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	55,  // 246: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
-	52,  // 247: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
-	134, // 248: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
-	135, // 249: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
-	136, // 250: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
-	137, // 251: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
-	35,  // 252: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
-	37,  // 253: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
-	100, // 254: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
-	97,  // 255: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	171, // 256: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
-	65,  // 257: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	63,  // 258: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	67,  // 259: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	172, // 260: understudy.control.v1.ControlService.ReplayProgress:output_type -> understudy.control.v1.ReplayProgressResponse
-	73,  // 261: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	132, // 262: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	133, // 263: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
-	173, // 264: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	105, // 265: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	221, // [221:266] is the sub-list for method output_type
-	176, // [176:221] is the sub-list for method input_type
-	176, // [176:176] is the sub-list for extension type_name
-	176, // [176:176] is the sub-list for extension extendee
-	0,   // [0:176] is the sub-list for field type_name
+	149, // 116: understudy.control.v1.ControlWorkflowsRequest.term:type_name -> understudy.cluster.v1.Term
+	89,  // 117: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	53,  // 118: understudy.control.v1.CountersResponse.counters:type_name -> understudy.control.v1.Counter
+	56,  // 119: understudy.control.v1.WorkflowChangesResponse.changes:type_name -> understudy.control.v1.ListState
+	57,  // 120: understudy.control.v1.ListState.last:type_name -> understudy.control.v1.ListReport
+	60,  // 121: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
+	60,  // 122: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
+	64,  // 123: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	65,  // 124: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	150, // 125: understudy.control.v1.DeployRequest.replay:type_name -> understudy.control.v1.ReplayOptions
+	64,  // 126: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	151, // 127: understudy.control.v1.DeployResponse.replay:type_name -> understudy.control.v1.ReplayReport
+	71,  // 128: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	71,  // 129: understudy.control.v1.ExchangeReleaseRequest.base:type_name -> understudy.control.v1.ReleaseRecord
+	71,  // 130: understudy.control.v1.ExchangeReleaseRequest.claim:type_name -> understudy.control.v1.ReleaseRecord
+	152, // 131: understudy.control.v1.ExchangeReleaseRequest.replay:type_name -> understudy.control.v1.ReplayJob
+	71,  // 132: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	65,  // 133: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	153, // 134: understudy.control.v1.ExchangeReleaseResponse.replay:type_name -> understudy.control.v1.ReplayJobState
+	75,  // 135: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
+	149, // 136: understudy.control.v1.HandoverRequest.term:type_name -> understudy.cluster.v1.Term
+	149, // 137: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	149, // 138: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	149, // 139: understudy.control.v1.PauseRequest.term:type_name -> understudy.cluster.v1.Term
+	154, // 140: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	155, // 141: understudy.control.v1.StatusRequest.incidents:type_name -> understudy.control.v1.IncidentQuery
+	117, // 142: understudy.control.v1.SharedSettings.values:type_name -> understudy.control.v1.SharedSettings.ValuesEntry
+	102, // 143: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	94,  // 144: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	93,  // 145: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	90,  // 146: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	60,  // 147: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	56,  // 148: understudy.control.v1.WorkflowStatus.changes:type_name -> understudy.control.v1.ListState
+	23,  // 149: understudy.control.v1.WorkflowStatus.distinct:type_name -> understudy.control.v1.DistinctCounts
+	146, // 150: understudy.control.v1.WorkflowStatus.outcomes:type_name -> understudy.control.v1.Outcomes
+	92,  // 151: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	95,  // 152: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	95,  // 153: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	149, // 154: understudy.control.v1.ControlProgramRequest.term:type_name -> understudy.cluster.v1.Term
+	98,  // 155: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	118, // 156: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	156, // 157: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	149, // 158: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	89,  // 159: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	95,  // 160: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	157, // 161: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	158, // 162: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	98,  // 163: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	68,  // 164: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	91,  // 165: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	91,  // 166: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	86,  // 167: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	101, // 168: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	159, // 169: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	21,  // 170: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	103, // 171: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	85,  // 172: understudy.control.v1.StatusResponse.shared_settings:type_name -> understudy.control.v1.SharedSettings
+	106, // 173: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	107, // 174: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	108, // 175: understudy.control.v1.RetryPlan.choice:type_name -> understudy.control.v1.RetryChoice
+	111, // 176: understudy.control.v1.RetryPlan.writes:type_name -> understudy.control.v1.PlannedWrite
+	109, // 177: understudy.control.v1.RetryPreview.plan:type_name -> understudy.control.v1.RetryPlan
+	84,  // 178: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	78,  // 179: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	80,  // 180: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	76,  // 181: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	82,  // 182: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 183: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 184: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 185: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 186: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	16,  // 187: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	18,  // 188: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	28,  // 189: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	30,  // 190: understudy.control.v1.ControlService.SearchInflight:input_type -> understudy.control.v1.SearchInflightRequest
+	38,  // 191: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	41,  // 192: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	43,  // 193: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	45,  // 194: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	47,  // 195: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	160, // 196: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	161, // 197: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	129, // 198: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	162, // 199: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	163, // 200: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	49,  // 201: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	58,  // 202: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	54,  // 203: understudy.control.v1.ControlService.WorkflowChanges:input_type -> understudy.control.v1.WorkflowChangesRequest
+	51,  // 204: understudy.control.v1.ControlService.Counters:input_type -> understudy.control.v1.CountersRequest
+	122, // 205: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
+	123, // 206: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
+	124, // 207: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
+	125, // 208: understudy.control.v1.ControlService.ShowMap:input_type -> understudy.control.v1.ShowMapRequest
+	34,  // 209: understudy.control.v1.ControlService.ListListeners:input_type -> understudy.control.v1.ListListenersRequest
+	36,  // 210: understudy.control.v1.ControlService.RepeatConnectionTests:input_type -> understudy.control.v1.RepeatConnectionTestsRequest
+	99,  // 211: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
+	96,  // 212: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	164, // 213: understudy.control.v1.ControlService.ChangeAgent:input_type -> understudy.control.v1.ChangeAgentRequest
+	61,  // 214: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	62,  // 215: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	66,  // 216: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	165, // 217: understudy.control.v1.ControlService.ReplayProgress:input_type -> understudy.control.v1.ReplayProgressRequest
+	72,  // 218: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	119, // 219: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	120, // 220: understudy.control.v1.ControlService.Watch:input_type -> understudy.control.v1.WatchRequest
+	166, // 221: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	104, // 222: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	102, // 223: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	79,  // 224: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	81,  // 225: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	77,  // 226: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	83,  // 227: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 228: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 229: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 230: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 231: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	17,  // 232: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	19,  // 233: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	29,  // 234: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	31,  // 235: understudy.control.v1.ControlService.SearchInflight:output_type -> understudy.control.v1.SearchInflightResponse
+	40,  // 236: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	42,  // 237: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	44,  // 238: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	46,  // 239: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	48,  // 240: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	167, // 241: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	168, // 242: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	141, // 243: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	169, // 244: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	170, // 245: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	50,  // 246: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	59,  // 247: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	55,  // 248: understudy.control.v1.ControlService.WorkflowChanges:output_type -> understudy.control.v1.WorkflowChangesResponse
+	52,  // 249: understudy.control.v1.ControlService.Counters:output_type -> understudy.control.v1.CountersResponse
+	134, // 250: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
+	135, // 251: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
+	136, // 252: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
+	137, // 253: understudy.control.v1.ControlService.ShowMap:output_type -> understudy.control.v1.ShowMapResponse
+	35,  // 254: understudy.control.v1.ControlService.ListListeners:output_type -> understudy.control.v1.ListListenersResponse
+	37,  // 255: understudy.control.v1.ControlService.RepeatConnectionTests:output_type -> understudy.control.v1.RepeatConnectionTestsResponse
+	100, // 256: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
+	97,  // 257: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	171, // 258: understudy.control.v1.ControlService.ChangeAgent:output_type -> understudy.control.v1.ChangeAgentResponse
+	65,  // 259: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	63,  // 260: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	67,  // 261: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	172, // 262: understudy.control.v1.ControlService.ReplayProgress:output_type -> understudy.control.v1.ReplayProgressResponse
+	73,  // 263: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	132, // 264: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	133, // 265: understudy.control.v1.ControlService.Watch:output_type -> understudy.control.v1.WatchResponse
+	173, // 266: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	105, // 267: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	223, // [223:268] is the sub-list for method output_type
+	178, // [178:223] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	178, // [178:178] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }

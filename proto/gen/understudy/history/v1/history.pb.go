@@ -810,6 +810,8 @@ type Stage struct {
 	PossibleDuplicate bool `protobuf:"varint,15,opt,name=possible_duplicate,json=possibleDuplicate,proto3" json:"possible_duplicate,omitempty"`
 	// When it left this stage or got its outcome; 0 if it is still there, or if that is not recorded.
 	EndedUnixNano int64 `protobuf:"varint,70,opt,name=ended_unix_nano,json=endedUnixNano,proto3" json:"ended_unix_nano,omitempty"`
+	// For a request to move or drop the message. It is set while the master has the message at this stage, unless that waits for an operator.
+	Version       string `protobuf:"bytes,27,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -954,6 +956,13 @@ func (x *Stage) GetEndedUnixNano() int64 {
 		return x.EndedUnixNano
 	}
 	return 0
+}
+
+func (x *Stage) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // Item is what became of the parts of a message that have one value of a business key, such as one order of a file.
@@ -2142,7 +2151,7 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x06stages\x18\x02 \x03(\v2\x1c.understudy.history.v1.StageR\x06stages\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xe8\x03\n" +
+	"incomplete\"\x82\x04\n" +
 	"\x05Stage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x14\n" +
@@ -2162,7 +2171,8 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\amembers\x18\r \x01(\rR\amembers\x12.\n" +
 	"\x04keys\x18\x0e \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\x12-\n" +
 	"\x12possible_duplicate\x18\x0f \x01(\bR\x11possibleDuplicate\x12&\n" +
-	"\x0fended_unix_nano\x18F \x01(\x03R\rendedUnixNano\"\xcd\x01\n" +
+	"\x0fended_unix_nano\x18F \x01(\x03R\rendedUnixNano\x12\x18\n" +
+	"\aversion\x18\x1b \x01(\tR\aversion\"\xcd\x01\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
