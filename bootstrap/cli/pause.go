@@ -37,6 +37,7 @@ func newResumeCommand(dataDir func() (string, error)) *cobra.Command {
 
 func pauseCommand(dataDir func() (string, error), on bool, cmd *cobra.Command) *cobra.Command {
 	var output outputFlag
+	var ifTerm termFlag
 	cmd.Args = argsExactly(0)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		node, err := askWhenUp(cmd.Context(), dataDir)
@@ -45,7 +46,7 @@ func pauseCommand(dataDir func() (string, error), on bool, cmd *cobra.Command) *
 		}
 		answer, err := askOnce(cmd, dataDir, askTimeout+2*time.Duration(node.DelayNanos),
 			func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.PauseResponse, error) {
-				return c.Pause(ctx, &controlv1.PauseRequest{On: on, Who: whoAmI()})
+				return c.Pause(ctx, &controlv1.PauseRequest{On: on, Who: whoAmI(), Term: ifTerm.term})
 			})
 		if err != nil {
 			return err
@@ -59,6 +60,8 @@ func pauseCommand(dataDir func() (string, error), on bool, cmd *cobra.Command) *
 		return unconfirmed(answer, node.PatienceNanos)
 	}
 	output.add(cmd)
+	ifTerm.add(cmd)
+	addRequestID(cmd)
 	return cmd
 }
 

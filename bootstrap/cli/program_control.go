@@ -31,6 +31,7 @@ func newProgramCommand(dataDir func() (string, error)) *cobra.Command {
 
 func newProgramAction(dataDir func() (string, error), action, short string) *cobra.Command {
 	var output outputFlag
+	var ifTerm termFlag
 	cmd := &cobra.Command{
 		Use: action, Short: short, Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -48,7 +49,7 @@ func newProgramAction(dataDir func() (string, error), action, short string) *cob
 			})
 			done, err := askOnce(cmd, dataDir, timeout+drainPatience,
 				func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ControlProgramResponse, error) {
-					return c.ControlProgram(ctx, &controlv1.ControlProgramRequest{Action: action, Who: whoAmI()})
+					return c.ControlProgram(ctx, &controlv1.ControlProgramRequest{Action: action, Who: whoAmI(), Term: ifTerm.term})
 				})
 			over()
 			if err != nil {
@@ -61,6 +62,7 @@ func newProgramAction(dataDir func() (string, error), action, short string) *cob
 		},
 	}
 	output.add(cmd)
+	ifTerm.add(cmd)
 	addRequestID(cmd)
 	return cmd
 }

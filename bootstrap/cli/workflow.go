@@ -115,6 +115,7 @@ func controlCommand(dataDir func() (string, error), stop bool, cmd *cobra.Comman
 	var output outputFlag
 	var timeout timeoutFlag
 	var channel channelFilter
+	var ifTerm termFlag
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case channel == "":
@@ -138,10 +139,10 @@ func controlCommand(dataDir func() (string, error), stop bool, cmd *cobra.Comman
 		wait := max(time.Duration(timeout), time.Duration(node.StopTimeoutNanos)) + drainPatience
 		until := time.Now().Add(cmp.Or(time.Duration(timeout), time.Duration(node.StopTimeoutNanos)))
 		over := while(cmd.Context(), cmd.ErrOrStderr(), screenOf(cmd.ErrOrStderr()), until, underWay(dataDir))
-		done, err := ask(cmd.Context(), dataDir, wait,
+		done, err := askOnce(cmd, dataDir, wait,
 			func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ControlWorkflowsResponse, error) {
 				return c.ControlWorkflows(ctx, &controlv1.ControlWorkflowsRequest{
-					Id: id, Stop: stop, TimeoutNanos: int64(timeout), Who: whoAmI(),
+					Id: id, Stop: stop, TimeoutNanos: int64(timeout), Who: whoAmI(), Term: ifTerm.term,
 				})
 			})
 		over()
@@ -156,5 +157,7 @@ func controlCommand(dataDir func() (string, error), stop bool, cmd *cobra.Comman
 	output.add(cmd)
 	channel.add(cmd, "all workflows of this channel, in place of ID")
 	timeout.add(cmd, 0, "how long it may take; default stop.timeout")
+	ifTerm.add(cmd)
+	addRequestID(cmd)
 	return cmd
 }

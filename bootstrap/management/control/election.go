@@ -51,7 +51,7 @@ func (s *electionHandler) handover(ctx context.Context, request *controlv1.Hando
 	s.logCommand(request.Who, command)
 	end, result := s.trail.Begin(ctx, change(request.Who, command)), ""
 	defer func() { end(err == nil, cmp.Or(reasonOf(err), result)) }()
-	if err := checkTerm(request.Term, s.node.Host().Role().Term); err != nil {
+	if err := checkTerm(request.Term, s.term()); err != nil {
 		return nil, err
 	}
 	done, err := s.node.Host().Handover(ctx, host.HandoverRequest{
@@ -133,6 +133,9 @@ func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseReq
 		return nil, err
 	}
 	defer s.audit(ctx, change(request.Who, command))(&err)
+	if err := checkTerm(request.Term, s.term()); err != nil {
+		return nil, err
+	}
 	if err := failover.Pause(ctx, request.On); err != nil {
 		return nil, grpcError(err)
 	}

@@ -67,7 +67,7 @@ func (s *programHandler) controlProgram(ctx context.Context, request *controlv1.
 	}
 	s.logCommand(request.Who, "program "+request.Action)
 	defer s.audit(ctx, change(request.Who, "program "+request.Action))(&err)
-	if err := checkTerm(request.Term, s.node.Host().Role().Term); err != nil {
+	if err := checkTerm(request.Term, s.term()); err != nil {
 		return nil, err
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/contract"
 	clusterv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -125,6 +126,15 @@ func dropCheck(ctx context.Context, a failedReader, shown string) func(string) e
 		}
 		return err
 	}
+}
+
+// term returns the term of the master, also on a standby. It is zero if no master is known.
+func (s *router) term() cluster.Term {
+	role := s.node.Host().Role()
+	if role.Role == contract.RoleMaster {
+		return role.Term
+	}
+	return role.MasterTerm
 }
 
 // checkTerm refuses an action that was meant for the master of another term. A term without a node is compared by its number.

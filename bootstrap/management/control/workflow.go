@@ -62,6 +62,9 @@ func (s *workflowHandler) controlWorkflows(ctx context.Context, request *control
 	}
 	s.logCommand(request.Who, workflowCommand(request))
 	defer s.audit(ctx, change(request.Who, workflowCommand(request)))(&err)
+	if err := checkTerm(request.Term, s.term()); err != nil {
+		return nil, err
+	}
 	timeout := s.stopTimeout
 	if request.TimeoutNanos > 0 {
 		timeout = time.Duration(request.TimeoutNanos)

@@ -21,20 +21,23 @@ const orders = {
     said: (r) => [paragraph('good', name(r.to), ` leads, ${duration(millis(r.takeoverNanos))} after the resignation.`),
       r.unfinished.length > 0 && paragraph('warn', `${r.unfinished.length} messages were not finished: ${r.fate}`)],
   }),
-  pause: () => ({
+  pause: ({ term }) => ({
     title: 'Pause the cluster?', detail: paragraph('', 'No node is promoted during a pause, even if the master fails. The current master continues.'), label: 'Pause',
-    run: () => post('pause', {}), said: confirmed,
+    run: () => post('pause', { term: termOf(term) }), said: confirmed,
   }),
-  resume: () => ({
-    title: 'End the pause?', detail: paragraph('', 'Any node that can lead may be promoted then.'), label: 'Resume', run: () => post('resume', {}), said: confirmed,
+  resume: ({ term }) => ({
+    title: 'End the pause?', detail: paragraph('', 'Any node that can lead may be promoted then.'), label: 'Resume',
+    run: () => post('resume', { term: termOf(term) }), said: confirmed,
   }),
-  stop: ({ id }) => ({
+  stop: ({ id, term }) => ({
     title: 'Stop this workflow?', detail: [paragraph('', name(id)), paragraph('', 'It stays stopped until it is started, whichever node leads by then.')], label: 'Stop',
-    run: () => post('workflow/stop', { id }), said: states,
+    run: () => post('workflow/stop', { id, term: termOf(term) }), said: states,
   }),
-  start: ({ id }) => ({ title: 'Start this workflow?', detail: paragraph('', name(id)), label: 'Start', run: () => post('workflow/start', { id }), said: states }),
-  'stop-channel': ({ channel }) => ({ ...orders.stop({ id: `${channel}/` }), title: 'Stop all workflows of this channel?' }),
-  'start-channel': ({ channel }) => ({ ...orders.start({ id: `${channel}/` }), title: 'Start all workflows of this channel?' }),
+  start: ({ id, term }) => ({
+    title: 'Start this workflow?', detail: paragraph('', name(id)), label: 'Start', run: () => post('workflow/start', { id, term: termOf(term) }), said: states,
+  }),
+  'stop-channel': ({ channel, term }) => ({ ...orders.stop({ id: `${channel}/`, term }), title: 'Stop all workflows of this channel?' }),
+  'start-channel': ({ channel, term }) => ({ ...orders.start({ id: `${channel}/`, term }), title: 'Start all workflows of this channel?' }),
   program: ({ action, label, term }) => ({
     title: `${label} the program?`, detail: paragraph('', 'The master keeps its role. After a takeover, the next master runs the program as usual.'), label,
     run: () => post('program', { action, term: termOf(term) }), said: (r) => paragraph('', 'The program on ', name(r.nodeId), ` is ${r.program.state}.`),
@@ -43,14 +46,14 @@ const orders = {
     title: 'Close the group of this member?', detail: [message(id), paragraph('', 'The group is delivered now, with the members that it has.')], label: 'Close group',
     run: () => post('inflight/release', { messageId: id }), said: () => paragraph('good', 'The group is closed.'),
   }),
-  fail: ({ id }) => ({
+  fail: ({ id, version }) => ({
     title: 'Move this message to the failed messages?', detail: message(id), label: 'Move',
-    run: () => post('inflight/fail', { messageId: id }), said: () => paragraph('good', 'Moved. You can correct and retry it. Other messages continue, except those with the same value of order-by.'),
+    run: () => post('inflight/fail', { messageId: id, version }), said: () => paragraph('good', 'Moved. You can correct and retry it. Other messages continue, except those with the same value of order-by.'),
   }),
-  abort: ({ id }) => ({
+  abort: ({ id, version }) => ({
     title: 'Discard this message permanently?', detail: message(id),
     fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' also if a worker has it; a receiver may still get it'), label: 'Drop', destructive: true,
-    run: ({ force }) => post('inflight/drop', { messageId: id, force: Boolean(force), waitNanos: '10000000000', reason: 'dropped on the page' }),
+    run: ({ force }) => post('inflight/drop', { messageId: id, version, force: Boolean(force), waitNanos: '10000000000', reason: 'dropped on the page' }),
     said: (r) => (r.dropped ? paragraph('good', r.possibleDuplicate ? 'dropped; a receiver may have it' : 'dropped') : paragraph('warn', 'Its worker has not released it yet; it is dropped when it does.')),
   }),
 };

@@ -1,5 +1,6 @@
 // The filter for one channel. The node filters the status and the messages; the map follows the status.
 import { isAdministrator } from './account.js';
+import { shownTerm } from './cluster.js';
 import { action, element, field, heading, name, section, select } from './elements.js';
 import { hiddenField } from './messages.js';
 import { link } from './route.js';
@@ -27,7 +28,8 @@ export const channelHeading = ({ channel }, view, buttons) => Boolean(channel) &
 // channelSection names the selected channel above the overview.
 export function channelSection(context) {
   const { cluster, channel } = context;
-  const buttons = isAdministrator() && cluster.leader && [action('Stop all …', 'stop-channel', { channel }), action('Start all …', 'start-channel', { channel })];
+  const shown = { channel, term: shownTerm(cluster.leader) };
+  const buttons = isAdministrator() && cluster.leader && [action('Stop all …', 'stop-channel', shown), action('Start all …', 'start-channel', shown)];
   return channelHeading(context, '', buttons);
 }
 

@@ -34,7 +34,7 @@ function couldLead(node, why) {
 
 function controls({ own, leader }) {
   return [leader && action('Hand over …', 'handover', { nodes: leader.election ? leader.election.order.join(' ') : '', term: shownTerm(leader) }),
-    own.election.paused ? action('Resume …', 'resume') : action('Pause …', 'pause')];
+    own.election.paused ? action('Resume …', 'resume', { term: shownTerm(leader) }) : action('Pause …', 'pause', { term: shownTerm(leader) })];
 }
 
 export function nodesSection({ cluster, at, operator }) {

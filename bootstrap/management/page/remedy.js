@@ -7,7 +7,7 @@ import { link } from './route.js';
 // controlFor returns nothing if only the command will do.
 function controlFor(command, workflow, { own, leader }) {
   const [, started] = /^workflow start (.+)$/.exec(command) || [];
-  if (started) return isAdministrator() && action('Start …', 'start', { id: started });
+  if (started) return isAdministrator() && action('Start …', 'start', { id: started, term: shownTerm(leader) });
   const standbys = () => peersOf(leader || own).filter((p) => p.canLead && isThere(leader || own, p)).map((p) => p.nodeId).join(' ');
   switch (command) {
     case 'failed list': return link('failed', { workflow }, 'The list of failed messages');
@@ -15,7 +15,7 @@ function controlFor(command, workflow, { own, leader }) {
     case 'inflight fail ID': return link('inflight', { workflow }, 'Move to failed');
     case 'inflight drop ID': return link('inflight', { workflow }, 'Drop');
     case 'status': return workflow && link('workflow', { id: workflow }, 'The view of the workflow');
-    case 'resume': return isAdministrator() && action('Resume …', 'resume');
+    case 'resume': return isAdministrator() && action('Resume …', 'resume', { term: shownTerm(leader) });
     case 'handover': return isAdministrator() && action('Hand over …', 'handover', { nodes: standbys(), term: shownTerm(leader) });
     case 'program start': return isAdministrator() && action('Start …', 'program', { action: 'start', label: 'Start', term: shownTerm(leader) });
     default: return null;

@@ -99,15 +99,16 @@ function positionLine({ position: p }) {
   return paragraph('quiet', parts.join(' · '));
 }
 
-function card(flow, operator, schedule) {
+function card(flow, { cluster, operator }, schedule) {
   const { w, load } = flow;
+  const shown = { id: w.id, term: shownTerm(cluster.leader) };
   const stopped = w.state === 'stopped' || w.state === 'failed';
   return element('article', { class: 'workflow', 'data-key': `workflow-${w.id}` },
     element('div', { class: 'heading' },
       element('h3', null, styled('quiet', name(w.channel), ' / '), link('workflow', { id: w.id }, name(w.id)), ' ', stateBadge(flow),
         load && load.nodes.length > 1 && [' ', badge('info', `on ${load.nodes.length} nodes`)]),
       element('div', { class: 'tools' },
-        link('history', { workflow: w.id }, 'History'), operator && (stopped ? action('Start …', 'start', { id: w.id }) : action('Stop …', 'stop', { id: w.id })))),
+        link('history', { workflow: w.id }, 'History'), operator && (stopped ? action('Start …', 'start', shown) : action('Stop …', 'stop', shown)))),
     paragraph('totals', totals(flow)), schedule, backlogLine(flow), positionLine(w), changesLine(w), stepTree(flow),
     w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
 }
@@ -135,7 +136,7 @@ export function workflowsSection({ cluster, channel, operator, parameters }, mea
   const flows = workflows.map((w) => flowOf(w, own.health, measures, causes)).sort((a, b) => tones.indexOf(a.tone) - tones.indexOf(b.tone));
   const many = flows.length > mostWithSteps;
   let content = empty('No metrics, because no master has answered: ', many ? plural(flows.length, 'workflow') : names(workflows.map((w) => w.id)));
-  if (leader) content = many ? list(flows) : flows.map((flow) => card(flow, operator));
+  if (leader) content = many ? list(flows) : flows.map((flow) => card(flow, { cluster, operator }));
   // The charts add up all channels.
   return [programSection, !channel && measures.activity && activitySection('', parameters, measures.activity),
     section('work', heading(many ? plural(flows.length, 'workflow') : 'Workflows', leader && many && styled('quiet', 'Rates of the last minute; counts of 12 hours')), content,
@@ -150,12 +151,12 @@ export const workflowView = {
     return { measures, description, causes: failed ? failed.causes : [] };
   },
   draw(context, { measures, description, causes }) {
-    const { cluster, operator, parameters } = context;
+    const { cluster, parameters } = context;
     const w = (cluster.leader || cluster.own).workflows.find((other) => other.id === parameters.id);
     if (!w) return section('work', empty('There is no workflow ', name(parameters.id)));
     const flow = flowOf(w, cluster.own.health, measures, causes);
     const account = w.account && fates.filter(([key], i) => i < 2 || count(w.account[key]) > 0).map(([key, label]) => `${number(w.account[key])} ${label}`);
-    return [section('work', flow.reasons.map((r) => paragraph(`notice ${flow.tone}`, r.text)), card(flow, operator, nextRun(context, w, description)), takeoverNote(measures.activity),
+    return [section('work', flow.reasons.map((r) => paragraph(`notice ${flow.tone}`, r.text)), card(flow, context, nextRun(context, w, description)), takeoverNote(measures.activity),
       account && paragraph('quiet', `Parts on the master in this term: ${account.join(' · ')}`,
         count(w.account.returned) + count(w.account.stored) > 0 && '. A part counts again each time that it is redelivered or retried.')),
     measures.activity && activitySection('workflow', parameters, measures.activity), descriptionSections(context, description)];
