@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,6 +93,54 @@ func TestGroupsInANearlyFullMirror(t *testing.T) {
 			time.Sleep(time.Minute)
 			if got := w.sequence(toProducer); got != input || len(w.mirrored()) > 0 {
 				t.Errorf("produced %q of %q, and the mirror has %d", got, input, len(w.mirrored()))
+			}
+			stop(t, a)
+		})
+	}
+}
+
+// counted is a mirror that counts the commits with receptions.
+type counted struct {
+	limited
+	receptions *atomic.Int64
+}
+
+func (m counted) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	if slices.ContainsFunc(ops, func(op cluster.Op) bool { return op.Kind == cluster.OpReceived }) {
+		m.receptions.Add(1)
+	}
+	return m.limited.Commit(ctx, ops)
+}
+
+func TestReceptionsWaitOnlyBehindABacklog(t *testing.T) {
+	const later = 10
+	for backlog, want := range map[int]int64{1: later, 100: 1} {
+		scenario(t, func(t *testing.T, w *world) {
+			receiverIsUp, m := make(chan struct{}), counted{limited{mirror{w}, 1 << 20}, new(atomic.Int64)}
+			w.factory.producing = func(context.Context) { <-receiverIsUp }
+			source := w.source()
+			a := w.startGrouping(t, m, nil, "window: 256")
+			var ids []string
+			for i := range backlog + later {
+				ids = append(ids, fmt.Sprint("m", i))
+			}
+			for _, id := range ids[:backlog] {
+				source.put(id)
+			}
+			time.Sleep(time.Second)
+			m.receptions.Store(0)
+			for _, id := range ids[backlog:] {
+				source.put(id)
+				time.Sleep(3 * time.Millisecond)
+			}
+			time.Sleep(30 * time.Millisecond)
+			if got := m.receptions.Load(); got != want || len(w.mirrored()) != len(ids) {
+				t.Errorf("behind %d messages: %d commits, want %d; the mirror has %d of %d", backlog, got, want, len(w.mirrored()), len(ids))
+			}
+			close(receiverIsUp)
+			time.Sleep(time.Minute)
+			if got := w.sequence(toProducer); got != strings.Join(ids, " ") {
+				t.Errorf("behind %d messages: produced %q", backlog, got)
 			}
 			stop(t, a)
 		})
