@@ -136,6 +136,21 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	}
 }
 
+// FillBuffer reads the next records of the current file, if there is one. It must not overlap with Receive.
+func (c *Consumer) FillBuffer(ctx context.Context) {
+	if now := c.opened.Load(); now != nil && now.records != nil {
+		now.records.fillBuffer(ctx)
+	}
+}
+
+// ReceiveBuffered is Receive without any call of the storage. It returns nil unless FillBuffer has read the next message.
+func (c *Consumer) ReceiveBuffered(ctx context.Context) *component.Delivery {
+	if now := c.opened.Load(); now != nil && now.records != nil {
+		return now.records.receiveBuffered(ctx)
+	}
+	return nil
+}
+
 // Close leaves the files that are not finished for the next consumer of the folder.
 func (c *Consumer) Close(ctx context.Context) error {
 	now := c.opened.Swap(nil)

@@ -17,6 +17,9 @@ import (
 // batchBytes is the size at which a message takes no more records.
 const batchBytes = 1 << 20
 
+// The buffer of a file is filled with at most bufferRecords records, and ends with the one that brings it to bufferBytes.
+const bufferRecords, bufferBytes = 128, 64 << 10
+
 // progress says which records of a file are done. Records count from 0.
 type progress struct {
 	// Next is the first record that is not done, and Position is where it begins.
@@ -36,13 +39,16 @@ type recordFile struct {
 	source  *component.Delivery
 	part    *component.Message
 
-	// Only Receive uses these. next is the number of the record at position. reader is nil, or is there, with held being its first record.
+	// Only Receive uses these. next is the number of the record at position. reader is nil, or is there but for buffer.
 	position    records.Position
 	next        int64
 	sum         uint64
 	reader      records.Reader
 	closeSource context.CancelFunc
-	held        *records.Record
+	// buffer has the records that reader has returned and no message has taken. Only the last can be omitted or invalid. bufferErr is the
+	// error that follows them, or nil.
+	buffer    []records.Record
+	bufferErr error
 	// skip has the records that an earlier master has finished.
 	skip [][2]int64
 	// first is reading.First. growing makes a fault of a line without a line break.
@@ -122,7 +128,7 @@ func (f *recordFile) closeReader() {
 	if f.reader != nil {
 		f.closeSource()
 		f.reader.Close()
-		f.reader, f.held = nil, nil
+		f.reader, f.buffer, f.bufferErr = nil, nil, nil
 	}
 }
 
@@ -137,22 +143,53 @@ func (f *recordFile) read(life, call context.Context, handling *Handling, log *s
 		open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
 		f.reader = handling.Records.Open(open, f.part.Stream.Size, f.position, log.With("file", f.part.Meta("fs_path")))
 	}
+	if f.isBuffered(handling.Batch) {
+		return f.cut(handling.Batch)
+	}
 	stop := context.AfterFunc(call, f.closeSource)
 	m, err := f.cut(handling.Batch)
-	if m != nil {
-		f.position, f.next, f.sum = m.after, m.to, m.sum
-	}
 	if !stop() || err != nil {
 		f.closeReader()
 	}
 	return m, err
 }
 
-// cut passes over the messages that would have no part.
+// fillBuffer reads records into an empty buffer. It closes the reader if call ends meanwhile.
+func (f *recordFile) fillBuffer(call context.Context) {
+	if f.reader == nil || len(f.buffer) > 0 || f.bufferErr != nil {
+		return
+	}
+	stop := context.AfterFunc(call, f.closeSource)
+	f.buffer = make([]records.Record, 0, bufferRecords)
+	for bytes := 0; len(f.buffer) < bufferRecords && bytes < bufferBytes; {
+		record, err := f.readRecord()
+		if err != nil {
+			f.bufferErr = err
+			break
+		}
+		f.buffer, bytes = append(f.buffer, record), bytes+len(record.Content)
+		if record.Omitted || record.Fault != nil {
+			break
+		}
+	}
+	if !stop() {
+		f.closeReader()
+	}
+}
+
+// isBuffered reports whether the next message is a valid one that needs only the buffer.
+func (f *recordFile) isBuffered(batch int) bool {
+	return len(f.buffer) > batch && !slices.ContainsFunc(f.skip, func(done [2]int64) bool { return done[1] > f.next })
+}
+
+// cut takes the next message. It passes over the messages that would have no part.
 func (f *recordFile) cut(batch int) (*recordMessage, error) {
 	m, err := f.cutFrom(f.next, f.sum, batch)
 	for m != nil && !slices.ContainsFunc(m.records, func(r records.Record) bool { return !r.Omitted }) {
 		m, err = f.cutFrom(m.to, m.sum, batch)
+	}
+	if m != nil {
+		f.position, f.next, f.sum = m.after, m.to, m.sum
 	}
 	return m, err
 }
@@ -172,7 +209,7 @@ func (f *recordFile) cutFrom(next int64, sum uint64, batch int) (*recordMessage,
 		}
 		skipped := !record.Last && slices.ContainsFunc(f.skip, func(done [2]int64) bool { return done[0] <= m.to && m.to < done[1] })
 		if len(m.records) > 0 && (skipped || record.Fault != nil) {
-			f.held = new(record)
+			f.buffer = slices.Insert(f.buffer, 0, record)
 			break
 		}
 		m.beforeLast = m.sum
@@ -194,10 +231,19 @@ func (f *recordFile) cutFrom(next int64, sum uint64, batch int) (*recordMessage,
 }
 
 func (f *recordFile) nextRecord() (records.Record, error) {
-	if held := f.held; held != nil {
-		f.held = nil
-		return *held, nil
+	if len(f.buffer) > 0 {
+		record := f.buffer[0]
+		f.buffer[0], f.buffer = records.Record{}, f.buffer[1:]
+		return record, nil
 	}
+	if err := f.bufferErr; err != nil {
+		f.bufferErr = nil
+		return records.Record{}, err
+	}
+	return f.readRecord()
+}
+
+func (f *recordFile) readRecord() (records.Record, error) {
 	record, err := f.reader.Next()
 	if f.growing && record.Unterminated {
 		record.Fault, record.Omitted = errUnfinishedLine, false

@@ -121,6 +121,28 @@ func (r *Records) Receive(ctx context.Context) (*component.Delivery, error) {
 	return nil, ctx.Err()
 }
 
+// fillBuffer reads the records of the next messages.
+func (r *Records) fillBuffer(ctx context.Context) {
+	if r.current != nil {
+		r.current.fillBuffer(ctx)
+	}
+}
+
+// receiveBuffered is Receive if that would return a message from the buffer at once. Otherwise it returns nil.
+func (r *Records) receiveBuffered(ctx context.Context) *component.Delivery {
+	f := r.current
+	if f == nil || !f.isBuffered(r.handling.Batch) || ctx.Err() != nil {
+		return nil
+	}
+	r.mu.Lock()
+	isNext := len(r.returned) == 0 && len(f.pending) < maxAhead
+	r.mu.Unlock()
+	if !isNext {
+		return nil
+	}
+	return r.delivery(r.read(ctx))
+}
+
 // poll returns a failed message that is due. Otherwise wait ends when that may have changed, and blocked says whether reading has to pause.
 func (r *Records) poll(ctx context.Context) (due *recordMessage, wait context.Context, cancel context.CancelFunc, blocked bool) {
 	r.mu.Lock()

@@ -92,12 +92,27 @@ func openDetached(ctx context.Context, open func(context.Context) error, leave f
 	return c.err
 }
 
-func (d *detacher) receive(ctx context.Context, from component.Consumer) (*component.Delivery, error) {
+// bufferedConsumer is a consumer that reads several records in one call, which saves two switches of goroutines for each.
+type bufferedConsumer interface {
+	component.Consumer
+	FillBuffer(ctx context.Context)
+	ReceiveBuffered(ctx context.Context) *component.Delivery
+}
+
+func (d *detacher) receive(ctx context.Context, from bufferedConsumer) (*component.Delivery, error) {
+	if d.pending.Load() == nil {
+		if delivery := from.ReceiveBuffered(ctx); delivery != nil {
+			return delivery, nil
+		}
+	}
 	for {
 		c := d.pending.Swap(nil)
 		resumed := c != nil
 		if !resumed {
-			c = d.begin(func() (*component.Delivery, error) { return from.Receive(ctx) })
+			c = d.begin(func() (*component.Delivery, error) {
+				from.FillBuffer(ctx)
+				return from.Receive(ctx)
+			})
 		}
 		if !c.wait(ctx) {
 			d.pending.Store(c)

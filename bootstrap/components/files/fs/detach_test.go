@@ -20,6 +20,10 @@ func (h *hungConsumer) Receive(context.Context) (*component.Delivery, error) {
 	return &component.Delivery{ID: <-h.files}, nil
 }
 
+func (*hungConsumer) FillBuffer(context.Context) {}
+
+func (*hungConsumer) ReceiveBuffered(context.Context) *component.Delivery { return nil }
+
 func (h *hungConsumer) Close(context.Context) error {
 	h.closed = true
 	return nil
