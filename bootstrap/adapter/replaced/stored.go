@@ -36,8 +36,12 @@ func ParsePage(e *ports.Entry) (workflow string, p Page, ok bool) {
 }
 
 // ParseWaiter reads the note of a message. ok is false if that is missing or damaged.
-func ParseWaiter(id, note string) (w Waiter, ok bool) {
-	if note == "" || json.Unmarshal([]byte(note), &w) != nil {
+func ParseWaiter(id, note string) (_ Waiter, ok bool) {
+	if note == "" {
+		return Waiter{}, false
+	}
+	var w Waiter // it is allocated, and every message that ends gets here
+	if json.Unmarshal([]byte(note), &w) != nil {
 		return Waiter{}, false
 	}
 	w.ID = id // JSON changes an id that is no valid text

@@ -3,6 +3,7 @@ package message
 import (
 	"fmt"
 	"math"
+	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -12,6 +13,11 @@ import (
 // keptParts is how many parts MarshalUpTo keeps between its two passes. It converts the others twice: keeping all parts of a large split
 // would double its memory.
 const keptParts = 1024
+
+// partRoom holds the encoded metadata of a usual part.
+type partRoom [4 << 10]byte
+
+var partRooms = sync.Pool{New: func() any { return new(partRoom) }}
 
 // Marshal gives the payload of a message.
 func (c Codec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
@@ -28,7 +34,11 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 		all   = make([]measured, 0, 1)
 		kept  = make([]encodedPart, 0, 1)
 		total int
+		// room is for the first part, which is the only one of most messages.
+		room = partRooms.Get().(*partRoom)
+		free = room[:]
 	)
+	defer partRooms.Put(room)
 	if format != 0 {
 		total = protowire.SizeTag(fieldForms) + protowire.SizeVarint(uint64(format))
 	}
@@ -42,10 +52,11 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 		}
 		size := 0
 		for i, message := range own.messages {
-			part, err := marshalPart(message, own.messages[:i], format)
+			part, err := marshalPart(free, message, own.messages[:i], format)
 			if err != nil {
 				return nil, fmt.Errorf("marshal: %w", err)
 			}
+			free = nil
 			if len(kept) < keptParts {
 				kept = append(kept, part)
 			}
@@ -68,7 +79,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 			var err error
 			if len(kept) > 0 {
 				part, kept = kept[0], kept[1:]
-			} else if part, err = marshalPart(message, batch.messages[:i], format); err != nil {
+			} else if part, err = marshalPart(nil, message, batch.messages[:i], format); err != nil {
 				return nil, fmt.Errorf("marshal: %w", err)
 			}
 			payload = append(appendBytes(appendLength(payload, fieldParts, part.size()), partContent, part.content), part.rest...)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -27,7 +28,8 @@ type encodedPart struct{ content, rest []byte }
 
 func (p encodedPart) size() int { return sizeOfBytes(len(p.content)) + len(p.rest) }
 
-func marshalPart(message *service.Message, previous service.MessageBatch, format ports.FormatVersion) (encodedPart, error) {
+// marshalPart puts encodedPart.rest into buffer if it fits.
+func marshalPart(buffer []byte, message *service.Message, previous service.MessageBatch, format ports.FormatVersion) (encodedPart, error) {
 	content, err := message.AsBytes()
 	if err == nil && len(content) == 0 && message.HasStructured() { // Benthos returns no bytes for a value that JSON cannot hold
 		value, _ := message.AsStructured()
@@ -36,14 +38,15 @@ func marshalPart(message *service.Message, previous service.MessageBatch, format
 	if err != nil {
 		return encodedPart{}, fmt.Errorf("content: %w", err)
 	}
-	rest, err := marshalMetadata(message)
+	rest, typedMetadata, err := marshalMetadata(buffer, message)
 	if err != nil {
 		return encodedPart{}, fmt.Errorf("metadata: %w", err)
 	}
 	if failure := message.GetError(); failure != nil {
 		rest = appendBytes(appendNumber(rest, partFailed, 1), partError, storedError(failure))
 	}
-	rest = appendBytes(rest, partTypes, typesOf(message, previous, format))
+	// Versions before FormatParts write a JSON text anew when they read the types of metadata.
+	rest = appendBytes(rest, partTypes, typesOf(message, previous, typedMetadata && format >= component.FormatParts))
 	if at, ok := message.Context().Value(placeKey{}).(place); ok {
 		rest = appendNumber(appendNumber(rest, partPlace, uint32(at.index+1)), partPlaces, uint32(at.total))
 	}
@@ -61,8 +64,8 @@ type encodedMeta struct {
 
 func (m *encodedMeta) size() int { return sizeOfBytes(len(m.key)) + 2 + sizeOfBytes(len(m.value)) } // the kind and its tag are a byte each
 
-// marshalMetadata returns the metadata in the order of its keys.
-func marshalMetadata(message *service.Message) ([]byte, error) {
+// marshalMetadata returns the metadata in the order of its keys, in buffer if it fits. typed is set if any value has bytes or a time.
+func marshalMetadata(buffer []byte, message *service.Message) (data []byte, typed bool, err error) {
 	list := metaLists.Get().(*[]encodedMeta)
 	all, size := (*list)[:0], 0
 	defer func() {
@@ -70,10 +73,11 @@ func marshalMetadata(message *service.Message) ([]byte, error) {
 		*list = all
 		metaLists.Put(list)
 	}()
-	err := message.MetaWalkMut(func(key string, value any) error {
+	err = message.MetaWalkMut(func(key string, value any) error {
 		if err := checkContainer(value); err != nil {
 			return err
 		}
+		typed = typed || hasTypedValue(value)
 		meta := marshalMeta(message, key, value)
 		size += sizeOfBytes(meta.size())
 		all = append(all, meta)
@@ -84,13 +88,13 @@ func marshalMetadata(message *service.Message) ([]byte, error) {
 		order = append(order, i)
 	}
 	slices.SortFunc(order, func(a, b int) int { return strings.Compare(all[a].key, all[b].key) })
-	data := make([]byte, 0, size)
+	data = slices.Grow(buffer[:0], size)
 	for _, i := range order {
 		meta := &all[i]
 		data = appendBytes(appendLength(data, partMeta, meta.size()), metaKey, meta.key)
 		data = appendBytes(appendNumber(data, metaKind, uint32(meta.kind)), metaValue, meta.value)
 	}
-	return data, err
+	return data, typed, err
 }
 
 // metaLists has the scratch space of marshalMetadata, which is larger than a small message.

@@ -10,9 +10,6 @@ import (
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // types lists the paths in parsed content whose values JSON would turn into text: bytes, from content() or a hash, and times. A path
@@ -31,13 +28,13 @@ type types struct {
 }
 
 // typesOf returns the types of a message as JSON; nil if it has no such values. previous has the parts before it in its batch.
-func typesOf(m *service.Message, previous service.MessageBatch, forms ports.FormatVersion) []byte {
+func typesOf(m *service.Message, previous service.MessageBatch, withMetadata bool) []byte {
 	t := types{Outline: OutlineOf(m)}
 	if t.Outline != "" && t.Outline == lastOutline(previous) {
 		t = types{SameOutline: true}
 	}
 	t.Thrown = storedThrown(m.GetError())
-	if forms >= component.FormatParts { // older versions write a JSON text anew when they read the types of metadata
+	if withMetadata {
 		t.Metadata = typesOfMetadata(m)
 	}
 	if m.HasStructured() {
