@@ -154,12 +154,24 @@ func TestHealthHasTheStepAndTheCauseOfAFailedMessage(t *testing.T) {
 }
 
 func TestAFallbackPassesOnNoValues(t *testing.T) {
-	w := run(t, workflow(generated(markedPatient), `producer: {fallback: [{fs: {directory: DIR, name: '${! this.born.keys() }'}}, `+
-		`{file: {path: DIR/out, codec: lines}, processors: [mapping: 'root = @fallback_error + "|" + error_details()']}]}`))
-	w.eventually(t, "the message is done", func() bool { return w.cluster.done() > 0 })
-	metadata, details, _ := strings.Cut(strings.Join(w.lines(), "\n"), "|")
-	if !strings.Contains(metadata, "field `this.born`") || marker.MatchString(metadata) || !strings.Contains(details, "Qzxdoe") {
-		t.Errorf("the metadata is %s, and the details are %s", metadata, details)
+	const (
+		fails  = `{file: {path: 'DIR/${! this.born.keys() }', codec: lines}}`
+		writes = `{file: {path: DIR/out, codec: lines}, processors: [mapping: 'root = @fallback_error + "|" + error_details()']}`
+	)
+	for name, producer := range map[string]string{
+		"alone":                       `{fallback: [{fs: {directory: DIR, name: '${! this.born.keys() }'}}, ` + writes + `]}`,
+		"in a broker":                 `{broker: {outputs: [{fallback: [` + fails + `, ` + writes + `]}]}}`,
+		"third in a broker":           `{broker: {outputs: [{fallback: [{reject: full}, ` + fails + `, ` + writes + `]}]}}`,
+		"a branch without processors": `{broker: {outputs: [{fallback: [` + fails + `, {retry: {output: ` + writes + `}}]}]}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := run(t, workflow(generated(markedPatient), "accept: [duplicates]", "producer: "+producer))
+			w.eventually(t, "the message is done", func() bool { return w.cluster.done() > 0 })
+			metadata, details, _ := strings.Cut(strings.Join(w.lines(), "\n"), "|")
+			if !strings.Contains(metadata, "field `this.born`") || marker.MatchString(metadata) || !strings.Contains(details, "Qzxdoe") {
+				t.Errorf("the metadata is %s, and the details are %s", metadata, details)
+			}
+		})
 	}
 }
 

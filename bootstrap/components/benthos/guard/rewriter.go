@@ -33,7 +33,7 @@ const (
 func Hide(text string) string { return hidden.Replace(text) }
 
 var hidden = strings.NewReplacer(
-	"."+pluginName+"."+guardedField, "", ".0."+bodyName+"."+guardedField, "",
+	"."+pluginName+"."+guardedField, "", ".0."+bodyName+"."+guardedField, "", "."+failoverName+"."+guardedField, "",
 	branches.Name, "workflow", "."+branches.RequestField+".branch", "", ".0."+branches.ExchangeName, "")
 
 // Rewriter puts guards into checked configurations, whose aliases have been resolved. Benthos builds the components inside of another one
@@ -54,7 +54,7 @@ func NewRewriter(environment *service.Environment, files fs.FS, handlers uncaugh
 	r := &Rewriter{files: files, handlers: handlers, isTolerant: isTolerant}
 	spec := service.NewConfigSpec().Fields(service.NewIntField(guardField), service.NewProcessorField(guardedField))
 	return r, errors.Join(environment.RegisterBatchProcessor(pluginName, spec, r.newProcessor), registerBody(environment),
-		registerScanners(environment), branches.Register(environment))
+		registerFailover(environment), registerScanners(environment), branches.Register(environment))
 }
 
 // position is a component's position in the configuration, which its guard needs.
@@ -154,6 +154,9 @@ func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node 
 			out.Content[i] = r.rewrite(inner, child, at)
 		}
 		i++
+	}
+	if key == "fallback" && node.Kind == yaml.SequenceNode && at.inOutput {
+		return withFailovers(&out)
 	}
 	return r.correct(key, node, &out)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Place implements ports.Batch.
@@ -72,7 +73,17 @@ func (b *Batch) SetFailure(workflow, details string) {
 // fallbackKey is the key of the error with which the previous branch of a fallback has failed.
 type fallbackKey struct{}
 
-// SetFallbackDetails records that error for each part, with its values.
+// MetaFallbackError has that error, as in Benthos. Producers pass metadata on, so it has no values.
+const MetaFallbackError = "fallback_error"
+
+// WithoutFallbackValues moves the values of the MetaFallbackError that Benthos has set to where only error_details() finds them.
+func WithoutFallbackValues(part *service.Message) *service.Message {
+	details, _ := part.MetaGet(MetaFallbackError)
+	part.MetaSetMut(MetaFallbackError, redact.Shorten(redact.TextWithoutValues(details), redact.MaxError))
+	return withValue(part, fallbackKey{}, redact.Shorten(details, redact.MaxError))
+}
+
+// SetFallbackDetails records the error of the previous branch for each part, with its values.
 func (b *Batch) SetFallbackDetails(details []string) {
 	b.attach(fallbackKey{}, func(i int) any { return details[i] })
 }

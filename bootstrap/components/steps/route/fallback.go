@@ -13,9 +13,6 @@ import (
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
-// metaFallbackError has the failure of the previous branch, as in Benthos. Producers pass metadata on, so it has no values.
-const metaFallbackError = "fallback_error"
-
 // Fallback gives each part to its branches in turn, until one accepts it. It is safe for concurrent use.
 //
 // It takes no groups. After a crash the first branch might have a whole group, so none of that could go to another branch.
@@ -103,7 +100,7 @@ func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []w
 		details := make([]string, len(due))
 		for at, m := range batch.MessagesFor(message.WritesNowhere) {
 			failure := a.withoutPath(walks[due[at]].previous)
-			m.MetaSetMut(metaFallbackError, redact.Shorten(redact.WithoutValues(failure), redact.MaxError))
+			m.MetaSetMut(message.MetaFallbackError, redact.Shorten(redact.WithoutValues(failure), redact.MaxError))
 			details[at] = redact.ErrorText(failure)
 		}
 		batch.SetFallbackDetails(details)
