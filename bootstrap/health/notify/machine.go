@@ -271,6 +271,9 @@ func (m *Machine) record(now time.Time, kind Kind, r health.Reason) {
 	if kind == Opened && len(to) == 0 { // it is opened when a release or a master has a destination for it
 		return
 	}
+	if r.Code == health.RowsSkipped { // its remedy has a position, which is a value of a row
+		r.Remedy = "`bootstrap health` shows the command that reads them."
+	}
 	r.Since = r.Since.Round(0)
 	m.Ledger.record(Event{Kind: kind, Time: now.Round(0), By: m.config.Node, To: to, Reason: r})
 }

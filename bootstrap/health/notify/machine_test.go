@@ -238,3 +238,15 @@ func TestWithdrawalKeepsAnEarlierTakeover(t *testing.T) {
 		t.Error("the crash would not be sent")
 	}
 }
+
+func TestAPositionIsNotNotified(t *testing.T) {
+	t.Parallel()
+	b, skipped := newBench(), reason(health.RowsSkipped, health.Degraded, 0)
+	skipped.Remedy = "Run bootstrap workflow position orders --set 987654321 to read them."
+	b.hold(time.Minute, skipped)
+	b.hold(time.Minute)
+	b.want(t, "opened | resolved")
+	if sent := fmt.Sprint(b.sent); strings.Contains(sent, "987654321") {
+		t.Errorf("got %s", sent)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -32,7 +33,7 @@ func (s *workflowHandler) workflowPosition(ctx context.Context, request *control
 	if err := s.setPosition(ctx, a, request); err != nil {
 		return nil, positionFailure(err)
 	}
-	s.log.Info("the position is set at an operator's request", "workflow", request.Id, "from", before.Value, "to", request.Set)
+	s.log.Info("the position is set at an operator's request", "workflow", request.Id)
 	after, err := a.Position(ctx, request.Id)
 	if err != nil {
 		return nil, positionFailure(err)
@@ -41,7 +42,7 @@ func (s *workflowHandler) workflowPosition(ctx context.Context, request *control
 }
 
 func (s *workflowHandler) setPosition(ctx context.Context, a *adapter.Adapter, request *controlv1.WorkflowPositionRequest) (err error) {
-	s.logCommand(request.Who, auditText(positionCommand(request)))
+	s.logCommand(request.Who, auditText("workflow position "+ShellWord(request.Id)+" --set "+redact.Hidden))
 	defer s.audit(ctx, change(request.Who, positionCommand(request)))(&err)
 	// The change continues if the caller disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.stopTimeout)

@@ -128,7 +128,9 @@ func mysqlConfig(text string) (*mysql.Config, error) {
 type driverLog struct{ log *slog.Logger }
 
 // Print implements mysql.Logger.
-func (l driverLog) Print(v ...any) { l.log.Debug(strings.TrimSpace(fmt.Sprint(v...))) }
+func (l driverLog) Print(v ...any) {
+	l.log.Debug("the driver of MySQL reports an error", "error", strings.TrimSpace(fmt.Sprint(v...)))
+}
 
 // mysqlConn and mysqlStmt are the interfaces of the driver's connections and statements that are used here.
 type (

@@ -66,3 +66,13 @@ func TestEverySheetHasARecordedEnd(t *testing.T) {
 func TestServiceFailsForRowsInAnotherSheet(t *testing.T) {
 	expect(t, "continued", run(t, "xlsx", "", edited(table("other", "a"), "xl/b.xml", "</sheetData>", table("b")+"</sheetData>")), failed+"both have rows")
 }
+
+func TestTheLogHasNoNamesOfSheets(t *testing.T) {
+	var log strings.Builder
+	file := strings.NewReader(zipOf(partsOf(table("order|amount", "a|#5"))))
+	splitter := must(NewSplitter(component.Parse(Options(), must(component.ParseYAML("{sheet: First}")), "")))
+	must(splitter.Open(file, file.Size(), csv.Position{}, slog.New(slog.NewTextHandler(&log, nil))))
+	if got := log.String(); !strings.Contains(got, "sheets=1") || strings.Contains(got, "Second") {
+		t.Errorf("the log has %s", got)
+	}
+}

@@ -96,7 +96,7 @@ func (s *Splitter) open(file io.ReaderAt, size int64, at csv.Position, log *slog
 		return nil, err
 	}
 	if note != "" {
-		log.Info("xlsx: " + note)
+		log.Info("xlsx: other sheets are left out; the history of the first row names them", "sheets", len(book.others))
 	}
 	return &Rows{Rows: rows, note: note, ifEmpty: func() error { return book.checkAllEmpty(table) }}, nil
 }

@@ -70,7 +70,7 @@ func (a *alarms) checkClock(tracker *floor.Tracker, batch floor.Batch) {
 	position, clock := tracker.State.Floor.Highest(), batch.Clock
 	if tracker.State.IsInFuture(batch, time.Now()) {
 		a.problems.Set(problem.Problem{
-			Code: health.PositionAhead, Text: fmt.Sprintf("has the position %s, which is in the future, so it skips all changes until then", position),
+			Code: health.PositionAhead, Text: "has a position in the future, so it skips all changes until then",
 			Remedy: "To read them, run " + a.command + " with an earlier time. If the positions are local times, state their zone: " +
 				"for sql with times: local and the zone in the url, and for http_poll in the option position.",
 		})
@@ -81,7 +81,7 @@ func (a *alarms) checkClock(tracker *floor.Tracker, batch floor.Batch) {
 		return
 	}
 	a.log.Error("the clock of the source has gone back to before the position, so what changes until it is there again is not read; "+
-		"to read that, use bootstrap workflow position --set with a time before the clock", "position", position.String(), "clock", clock)
+		"to read that, use bootstrap workflow position --set with a time before the clock", "clock", clock)
 	a.problems.Set(problem.Problem{
 		Code:   health.SourceClock,
 		Text:   "may have skipped changes, because the clock of its source went back to " + clock.UTC().Format(time.RFC3339) + ", before its position",
@@ -109,7 +109,7 @@ func (a *alarms) showSkipped(skipped floor.Skipped) {
 		a.problems.Clear(health.RowsSkipped)
 		return
 	}
-	a.log.Error("the consumer "+report.Text, "remedy", report.Remedy)
+	a.log.Error("the consumer " + report.Text + "; bootstrap health has the remedy") // which has a position
 	a.problems.Set(report)
 }
 
