@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -256,7 +257,8 @@ func TestReloadFailsWhileAStepThatWritesIsStuck(t *testing.T) {
 				synctest.Wait()
 				for range 2 {
 					_, _, err := w.reload(t, a, next)
-					if err == nil || !strings.Contains(err.Error(), "nothing was changed: workflow bad cannot be replaced: step job with message m has not stopped") {
+					want := "nothing was changed: workflow bad cannot be replaced: step job with message " + logid.Of("m") + " has not stopped"
+					if err == nil || !strings.Contains(err.Error(), want) {
 						t.Error(err)
 					}
 				}

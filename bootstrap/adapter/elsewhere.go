@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // Concluded is what has become of messages in flight that another node had finished.
@@ -56,7 +57,7 @@ func (a *Adapter) dropPending(ctx context.Context, out *Concluded, with DropOrde
 				"message-id", id, "finished-by", with.FinishedBy)
 			d.PossibleDuplicate = true
 		case err != nil:
-			faults = errors.Join(faults, fmt.Errorf("message %s, which node %s has finished: %w", id, with.FinishedBy, err))
+			faults = errors.Join(faults, fmt.Errorf("message %s, which node %s has finished: %w", logid.Of(id), with.FinishedBy, err))
 			continue
 		}
 		switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids. Unless flowing is set, it omits those
@@ -153,7 +154,7 @@ func (r *run) refusal(ctx context.Context, u *unit, after *flow.Policy, successi
 	for id, b := range messages {
 		if newIDs != "" && !b.Failed && r.Table.Get(id).Status != flow.OnHold {
 			return fmt.Errorf("%s, so the unfinished message %s could be delivered again under another id; wait until the messages have "+
-				"finished, or move them to the store with inflight fail", newIDs, id)
+				"finished, or move them to the store with inflight fail", newIDs, logid.Of(id))
 		}
 	}
 	f := recovery.Reload(before, after, messages)

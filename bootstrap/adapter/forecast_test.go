@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -41,7 +42,7 @@ func TestReloadThatMovesAServiceID(t *testing.T) {
 						t.Error("the dry run:", err)
 					}
 					_, faults, err := w.reload(t, a, workflowText("services: "+c.services))
-					refused := err != nil && strings.Contains(err.Error(), "the id service-2 names another service now, so message m ")
+					refused := err != nil && strings.Contains(err.Error(), "the id service-2 names another service now, so message "+logid.Of("m"))
 					if refused != c.refused || err != nil && !refused || faults != nil || states(a) != "w started" {
 						t.Fatal(err, faults, states(a))
 					}

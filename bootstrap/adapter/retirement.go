@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // retirement is the stop of the workflows that a reload changes or removes.
@@ -66,7 +68,7 @@ func (t *retirement) undo(r *run) (err error) {
 		what := "a component"
 		for _, f := range flights {
 			if f.Workflow == u.cfg.ID && f.At != "" {
-				what = fmt.Sprintf("step %s with message %s", f.At, f.MessageID)
+				what = fmt.Sprintf("step %s with message %s", f.At, logid.Of(f.MessageID))
 			}
 		}
 		reason := fmt.Errorf("%s has not stopped %s after it was cancelled, and may still write; the workflow takes no messages until that "+

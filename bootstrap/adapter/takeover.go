@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -194,7 +195,7 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 		case d.verdict.Commits():
 			writing.Go(func() error {
 				if err := t.enact(ctx, d); err != nil {
-					faults[i] = fmt.Errorf("resume message %s: %w", record.MessageID, err)
+					faults[i] = fmt.Errorf("resume message %s: %w", logid.Of(record.MessageID), err)
 				}
 				return nil
 			})

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // Messages that only a returning node held come while the adapter runs.
@@ -86,7 +87,7 @@ func TestTakeUpGoesOnAfterAnError(t *testing.T) {
 		delete(w.entries, "done")
 		w.done["done"] = true // its source has delivered it again, and was quick
 		err := a.TakeUp(t.Context(), entries)
-		if !errors.Is(err, ports.ErrRefused) || !strings.Contains(err.Error(), "message bad") || strings.Contains(err.Error(), "message done") {
+		if !errors.Is(err, ports.ErrRefused) || !strings.Contains(err.Error(), logid.Of("bad")) || strings.Contains(err.Error(), logid.Of("done")) {
 			t.Error(err)
 		}
 		if w.entries["good"].State != cluster.EntryHeld {

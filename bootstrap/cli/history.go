@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/internal/logid"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -123,8 +124,8 @@ func historyID(ctx context.Context, dataDir func() (string, error), text, match 
 	}
 	var ids, lines []string
 	for _, m := range found.Messages {
-		if m.MessageId == text {
-			return text, nil
+		if m.MessageId == text || logid.IsDigestOf(text, m.MessageId) {
+			return m.MessageId, nil
 		}
 		if !whole && slices.ContainsFunc(found.Messages, func(file *historyv1.Summary) bool { return slices.Contains(file.Item.GetMessageIds(), m.MessageId) }) {
 			continue // the message that it was split off answers for it
@@ -194,6 +195,12 @@ func newHistoryEraseCommand(dataDir func() (string, error)) *cobra.Command {
 				return usageError{errors.New("usage: bootstrap history erase --key NAME=VALUE | --id ID")}
 			}
 			request := &historyv1.EraseHistoryRequest{Key: cmp.Or(keys...), MessageId: cmp.Or(ids...), Who: whoAmI()}
+			if logid.IsDigest(request.MessageId) {
+				var err error
+				if request.MessageId, err = historyID(cmd.Context(), dataDir, request.MessageId, timeline.MatchExact, false); err != nil {
+					return err
+				}
+			}
 			erased, err := ask(cmd.Context(), dataDir, eraseTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.EraseHistoryResponse, error) {
 				return c.EraseHistory(ctx, request)
 			})

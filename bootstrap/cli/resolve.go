@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/understudy-ha/understudy/internal/logid"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -19,7 +20,7 @@ type candidate struct {
 // resolver finds the message that an argument of a command refers to.
 type resolver struct {
 	list func(context.Context) ([]candidate, error)
-	// exact accepts only whole ids. It is set for -o json, which scripts use.
+	// exact accepts only whole ids and their digests. It is set for -o json, which scripts use.
 	exact bool
 	// destructive rejects a prefix that could be the whole id of a message that no longer exists.
 	destructive bool
@@ -77,7 +78,7 @@ func (r resolver) wrap(ctx context.Context, do func(id string) error) func(arg s
 				return notFound
 			}
 		}
-		if r.exact || arg == "" {
+		if r.exact && !logid.IsDigest(arg) || arg == "" {
 			return notFound
 		}
 		all, err := r.list(ctx)
@@ -95,13 +96,15 @@ func (r resolver) wrap(ctx context.Context, do func(id string) error) func(arg s
 	}
 }
 
-// match returns the id of the only message that came from the file arg, or else of the only one whose id or file name begins with arg.
-// It returns "" if there is none.
+// match returns the id that the log shows as arg, or that of the only message that came from the file arg, or else of the only one whose id
+// or file name begins with arg. It returns "" if there is none.
 func (r resolver) match(arg string, all []candidate) (string, error) {
 	var byFile, byPrefix []string
 	for _, c := range all {
 		name := c.file[strings.LastIndexAny(c.file, `/\`)+1:]
 		switch {
+		case logid.IsDigestOf(arg, c.id):
+			return c.id, nil
 		case arg == name || arg == c.file:
 			byFile = append(byFile, c.id)
 		case strings.HasPrefix(c.id, arg), strings.HasPrefix(name, arg) && !r.destructive:

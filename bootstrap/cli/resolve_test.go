@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 func TestResolveMessage(t *testing.T) {
@@ -34,6 +36,8 @@ func TestResolveMessage(t *testing.T) {
 		{arg: "order-12", drop: true, err: "give its whole id"},
 		{arg: "'x!2.1'", json: true, want: "x!2.1"},
 		{arg: "'x!2.2'", want: "'x!2.2'"},
+		{arg: logid.Of("x!2.2"), json: true, drop: true, want: "x!2.2"},
+		{arg: logid.Of("x"), err: "not found"},
 		{arg: "", err: "not found"},
 		{arg: "nothing", err: "not found"},
 	} {

@@ -1,6 +1,10 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/understudy-ha/understudy/internal/logid"
+)
 
 // Blocked are the messages of a workflow with order-by that wait behind a failed or held one.
 type Blocked struct {
@@ -20,14 +24,14 @@ func (b Blocked) explain(r *Reason) {
 	if b.All {
 		r.Level = Failing
 		r.Text += fmt.Sprintf("; message %s blocks the whole workflow, because a later one must follow all earlier ones: it holds back %s "+
-			"in the node, and all later ones at the source", b.By, messages(b.Messages+1))
+			"in the node, and all later ones at the source", logid.Of(b.By), messages(b.Messages+1))
 		r.Remedy += " The workflow continues when none of them is left."
 		return
 	}
 	if b.Keys == 0 {
 		return
 	}
-	r.Text += fmt.Sprintf("; message %s blocks %s with the same value of order-by", b.By, messages(b.Behind))
+	r.Text += fmt.Sprintf("; message %s blocks %s with the same value of order-by", logid.Of(b.By), messages(b.Behind))
 	if b.Keys > 1 {
 		r.Text += fmt.Sprintf(", and %d wait for %d values in all", b.Messages, b.Keys)
 	}

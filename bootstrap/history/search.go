@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/history/store"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/internal/logid"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
@@ -142,11 +143,14 @@ func (s *search) chooseTerms() {
 			return r.MessageId == text || r.File == text || !q.WithoutKeys && timeline.HasKey(r.Keys, "", text)
 		}
 	}
-	switch {
+	switch idTerm, isDigest := logid.Hash(q.Text); {
 	case len(q.Ids) > 0:
 		var ids map[string]bool
 		ids, s.terms = idTerms(q.Ids)
 		s.filter, s.mayMatch = store.OfMessages(ids), func(*historyv1.Record) bool { return true }
+	case isDigest:
+		s.terms = []store.Term{idTerm}
+		s.mayMatch = func(r *historyv1.Record) bool { return logid.IsDigestOf(q.Text, r.MessageId) }
 	case q.Text != "" && cmp.Or(q.Match, timeline.MatchExact) == timeline.MatchExact:
 		byText(q.Text)
 	case q.File != "":

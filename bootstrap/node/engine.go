@@ -22,6 +22,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -99,8 +100,9 @@ func (e *engine) FailedStore() (*failedstore.Store, error) {
 	}
 	store, err := failedstore.Open(filepath.Join(e.setup.cfg.DataDir, failedFolder), limits)
 	if e.failed = store; err == nil {
-		e.reconciler.Store(&adapter.Reconciler{Store: store, Codec: message.Codec{}, Log: e.log, Replica: replica{e}, AuditEdit: e.auditEdit})
-		store.RepairFrom(e.mirroredCopy, e.log)
+		log := slog.New(redact.HandlerWithoutValues(e.log.Handler())) // its errors quote ids and metadata
+		e.reconciler.Store(&adapter.Reconciler{Store: store, Codec: message.Codec{}, Log: log, Replica: replica{e}, AuditEdit: e.auditEdit})
+		store.RepairFrom(e.mirroredCopy, log)
 	}
 	return store, err
 }

@@ -52,7 +52,8 @@ func (e *engine) verifyFailed(ctx context.Context, problems *health.Board) {
 		if damaged := len(store.Damaged()); damaged > 0 {
 			reasons = []health.Reason{{
 				Code: health.FailedDamaged, Level: health.Degraded, Text: fmt.Sprintf("the disk of %s has damaged failed messages (%d)", e.nodeID, damaged),
-				Remedy: "Check the disk. The log names each folder: correct its files, copy them from a backup, or drop the message.",
+				Remedy: "Check the disk. The log names each message, and `bootstrap failed show` its folder: correct its files, " +
+					"copy them from a backup, or drop the message.",
 			}}
 		}
 		problems.Set(health.FailedDamaged.String(), reasons)

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // newLogger writes text or JSON lines. Each carries what attrs returns at that moment: the node, its role and
 // its term.
 func newLogger(w io.Writer, format string, level slog.Level, attrs func() []slog.Attr) *slog.Logger {
-	opt := &slog.HandlerOptions{Level: level, ReplaceAttr: traceLevelName}
+	opt := &slog.HandlerOptions{Level: level, ReplaceAttr: shownAttr}
 	out := newBoundedWriter(w)
 	var h slog.Handler = slog.NewTextHandler(out, opt)
 	if format == "json" {
@@ -89,11 +90,12 @@ func (w *boundedWriter) missed() uint64 {
 	return lost
 }
 
-func traceLevelName(groups []string, a slog.Attr) slog.Attr {
+// shownAttr names the level trace, and hides the values in message ids.
+func shownAttr(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && a.Key == slog.LevelKey && a.Value.Any() == config.LevelTrace {
 		return slog.String(slog.LevelKey, "TRACE")
 	}
-	return a
+	return logid.Attr(a)
 }
 
 // nodeHandler adds the attributes that change over time to each record: the node, its role and its term. A record of a plugin may have some of

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // GapError is the error for a log entry whose index does not directly follow the table's position.
@@ -23,7 +24,7 @@ func (e *LowerTermError) Error() string {
 // InvalidError is the error for an operation that is malformed or not allowed in the table's state.
 type InvalidError struct {
 	Op cluster.OpKind
-	// MessageID may be empty, or cut short if it is too long.
+	// MessageID is the id as the log shows it. It may be empty, or cut short if it is too long.
 	MessageID string
 	Reason    string
 }
@@ -38,7 +39,7 @@ type SnapshotError struct{ Reason string }
 func (e *SnapshotError) Error() string { return "snapshot: " + e.Reason }
 
 func invalid(op *cluster.Op, format string, args ...any) error {
-	id := op.MessageID
+	id := logid.Of(op.MessageID)
 	if len(id) > 200 {
 		id = id[:200]
 	}

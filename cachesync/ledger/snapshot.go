@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // Snapshot is an immutable view of a table at one position. It shares the entries with the table, and so costs one pointer per in-flight
@@ -147,9 +148,9 @@ func (r *Restorer) add(c *Chunk) (*Table, error) {
 		case e.MessageID == "":
 			return nil, &SnapshotError{Reason: "an entry without a message id"}
 		case e.State < cluster.EntryReceived || e.State > cluster.EntryHeld:
-			return nil, &SnapshotError{Reason: fmt.Sprintf("message %q is in an unknown state %d", e.MessageID, e.State)}
+			return nil, &SnapshotError{Reason: fmt.Sprintf("message %q is in an unknown state %d", logid.Of(e.MessageID), e.State)}
 		case t.entries.get(e.MessageID) != nil:
-			return nil, &SnapshotError{Reason: fmt.Sprintf("message %q comes twice", e.MessageID)}
+			return nil, &SnapshotError{Reason: fmt.Sprintf("message %q comes twice", logid.Of(e.MessageID))}
 		}
 		if e.Payload == nil {
 			e.Payload = []byte{}

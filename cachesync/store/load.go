@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/logid"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -139,10 +140,10 @@ func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 		last = shared(&e.Position.Term, last)
 		last = shared(&e.Arrival.Term, last)
 		if !payloads.Valid() || string(payloads.Key()[9:]) != e.MessageID {
-			return fmt.Errorf("message %q has no payload", e.MessageID)
+			return fmt.Errorf("message %q has no payload", logid.Of(e.MessageID))
 		}
 		if e.Payload, err = s.readPayload(e.MessageID, payloads); err != nil {
-			return fmt.Errorf("payload of message %q: %w", e.MessageID, err)
+			return fmt.Errorf("payload of message %q: %w", logid.Of(e.MessageID), err)
 		}
 		payloads.Next()
 		count++

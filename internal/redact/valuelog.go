@@ -13,13 +13,13 @@ var plainKeys = setOf(
 	// Names from the configuration and of the engine.
 	"cache change component counter deliver durable effects fence group journal label limits line member on-error queue remedy retention",
 	"step storage stream subjects subscription topic transactional-id transition workflow written-by",
-	// Messages, their files, and the orders of operators.
-	"by copy directory file finished-by folder id message-id message_ids part path reference replaced-by to why",
+	// Messages, the files that they come from, and the orders of operators. Package logid hides the values in ids.
+	"by copy directory file finished-by folder id message-id message_ids path reference replaced-by to why",
 	// Servers and senders.
 	"address forwarded-for from host method path-begins server status url",
 	// Times, positions and amounts that may be texts.
 	"after at-most before behind clock due first inactive-threshold last limit max-size memory.limit next now orphan-after overlap",
-	"partitions pause position quiet since until waited within",
+	"partitions pause quiet since until waited within",
 	// What dump_request_log_level asks for.
 	"content headers",
 )

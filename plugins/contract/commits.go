@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/logid"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
@@ -112,9 +113,9 @@ func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, sett
 func checkOp(op Op) error {
 	switch {
 	case len(op.Payload) > MaxPayload:
-		return fmt.Errorf("message %q: payload of %d bytes, at most %d can be mirrored", op.MessageID, len(op.Payload), MaxPayload)
+		return fmt.Errorf("message %q: payload of %d bytes, at most %d can be mirrored", logid.Of(op.MessageID), len(op.Payload), MaxPayload)
 	case !utf8.ValidString(op.MessageID):
-		return fmt.Errorf("message id %q is not valid UTF-8", op.MessageID)
+		return fmt.Errorf("message id %q is not valid UTF-8", logid.Of(op.MessageID))
 	case !utf8.ValidString(op.WorkflowID):
 		return fmt.Errorf("workflow id %q is not valid UTF-8", op.WorkflowID)
 	case !utf8.ValidString(op.Step):

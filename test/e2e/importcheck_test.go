@@ -123,8 +123,8 @@ func (r importRule) allows(imported string) bool {
 		return len(r.std) == 0 && strings.HasPrefix(r.packages[0], "bootstrap/") // a shared helper inside bootstrap
 	case imported == module+"/internal/stabletext":
 		return true // every part that makes an id must make the same one in each release
-	case imported == module+"/internal/redact":
-		return true // every part that reports errors must keep secrets out of them
+	case imported == module+"/internal/redact", imported == module+"/internal/logid":
+		return true // every part that reports errors must keep secrets and values out of them
 	case imported == module || strings.HasPrefix(imported, module+"/"):
 		return matches(r.ours, relative(imported))
 	case isStandard(imported):

@@ -40,15 +40,20 @@ func (s *Store) repair(ctx context.Context, id string) error {
 	})
 }
 
-// noteDamage records whether the message in a folder is unreadable, and logs that once.
-func (s *Store) noteDamage(name string, damage error) {
+// noteDamage records whether the message in a folder is unreadable, and logs that once. The name of the folder has the id, with its
+// values. So it is logged only if the damage leaves no id.
+func (s *Store) noteDamage(name, id string, damage error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, stored := s.folders[name]; damage == nil || !stored {
 		delete(s.damaged, name)
 	} else if !s.damaged[name] {
 		s.damaged[name] = true
-		s.log.Error("a failed message is damaged and cannot be retried", "folder", filepath.Join(s.dir, name), "error", damage)
+		which := slog.String("message-id", id)
+		if id == "" {
+			which = slog.String("folder", filepath.Join(s.dir, name))
+		}
+		s.log.Error("a failed message is damaged and cannot be retried", which, "error", damage)
 	}
 }
 
@@ -81,7 +86,7 @@ func (s *Store) Verify(ctx context.Context, name string) {
 	if err == nil {
 		_, err = s.Get(ctx, r.MessageID)
 	}
-	if s.noteDamage(name, err); err == nil {
+	if s.noteDamage(name, r.MessageID, err); err == nil {
 		_ = s.protectEdits(name) // the next call tries again
 	}
 }

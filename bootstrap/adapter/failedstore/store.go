@@ -210,7 +210,7 @@ func (s *Store) Get(ctx context.Context, id string) (ports.Failed, error) {
 	if why := s.repair(ctx, id); why != nil {
 		err = fmt.Errorf("%w; it cannot be repaired (%w): correct the file, or drop the message", err, why)
 		folder, _ := s.Folder(id)
-		s.noteDamage(filepath.Base(folder), err)
+		s.noteDamage(filepath.Base(folder), id, err)
 		return f, err
 	}
 	s.log.Warn("a damaged failed message was repaired from the mirror; check the disk", "message-id", id, "error", err)

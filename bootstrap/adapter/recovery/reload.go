@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // Forecast is what a reload does to the messages of one workflow.
@@ -57,7 +58,7 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 			f.Held[err.Error()] = append(f.Held[err.Error()], id)
 		} else if b.Route == "" && f.Refusal == nil && hasMoved(before, after, b.Step) {
 			f.Refusal = fmt.Errorf("the id %s names another service now, so message %s would skip or repeat a service; give the existing "+
-				"services their old ids, as in id: %[1]s, and new services other ids, or finish the waiting and stored messages first", b.Step, id)
+				"services their old ids, as in id: %[1]s, and new services other ids, or finish the waiting and stored messages first", b.Step, logid.Of(id))
 		} else if path := rekeyed(before, after, b); path != "" && b.Failed {
 			f.Rekeyed[path] = append(f.Rekeyed[path], id)
 		} else if path != "" && corrects && b.Route != "" {
@@ -65,7 +66,7 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 			f.Held[reason] = append(f.Held[reason], id)
 		} else if path != "" && f.Refusal == nil {
 			f.Refusal = fmt.Errorf("%s may have written message %s, and would write it again under another key; keep the step's label and "+
-				"place until the waiting messages have finished, or move them to the store with inflight fail", path, id)
+				"place until the waiting messages have finished, or move them to the store with inflight fail", path, logid.Of(id))
 		}
 	}
 	return f

@@ -116,7 +116,7 @@ func (t loading) loadRecord() (flow.Loaded, error) {
 	}
 	for _, part := range edit.Ignored {
 		part.Parent = t.id
-		w.Log.Warn("an edited part is left out, because it was split off; correct that message instead", "message-id", t.id, "part", part.String())
+		w.Log.Warn("an edited part is left out, because it was split off; correct that message instead", "message-id", part.String())
 	}
 
 	notes := t.deploymentNotes()

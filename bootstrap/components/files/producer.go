@@ -342,7 +342,7 @@ func (o *output) repeat(ctx context.Context, part *component.Message, name strin
 		}
 	}
 	part.Answer = ", written before"
-	o.config.Logger.Info("message was produced before, nothing is written", "message-id", part.ID, "path", name)
+	o.config.Logger.Info("message was produced before, nothing is written", "message-id", part.ID)
 	return nil
 }
 

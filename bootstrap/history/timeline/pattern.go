@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/understudy-ha/understudy/internal/logid"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
@@ -31,7 +32,7 @@ func PatternOf(q *historyv1.SearchHistoryRequest) Pattern {
 
 // Finds reports whether the pattern matches the id, the file name or a business key of a message.
 func (p Pattern) Finds(id, file string, keys []*historyv1.Key) bool {
-	return p.matchesID(id) || p.matches(file) || p.FindsKey(keys)
+	return p.matchesID(id) || logid.IsDigestOf(p.text, id) || p.matches(file) || p.FindsKey(keys)
 }
 
 // FindsKey reports whether the pattern matches a business key.

@@ -108,7 +108,7 @@ func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.Retr
 		return nil, err
 	}
 	command := "failed retry" + ChoiceFlags(request.Choice)
-	s.logCommand(request.Who, command+" "+ShellWord(request.MessageId))
+	s.logCommand(request.Who, command+" "+loggedID(request.MessageId))
 	id := request.MessageId
 	audited := s.auditMessage(ctx, a, id, s.records.messageChange(ctx, request.Who, command, id, ""))
 	if err := s.checkOutdated(ctx, request); err != nil {
@@ -151,7 +151,7 @@ func (s *failedHandler) editFailed(ctx context.Context, request *controlv1.EditF
 	if err != nil {
 		return nil, err
 	}
-	s.logCommand(request.Who, fmt.Sprintf("edit part %d of the failed message %s", request.Part+1, ShellWord(request.MessageId)))
+	s.logCommand(request.Who, fmt.Sprintf("edit part %d of the failed message %s", request.Part+1, loggedID(request.MessageId)))
 	var audited *messageAudit
 	payload, err := a.EditFailed(ctx, request.MessageId, int(request.Part), request.Content, func(payload []byte) error {
 		if request.Revision != "" && request.Revision != revision(payload) {
@@ -188,7 +188,7 @@ func (s *failedHandler) dropFailed(ctx context.Context, request *controlv1.DropF
 	if err != nil {
 		return nil, err
 	}
-	s.logCommand(request.Who, "failed drop "+ShellWord(request.MessageId))
+	s.logCommand(request.Who, "failed drop "+loggedID(request.MessageId))
 	audited := s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, "failed drop", request.MessageId, ""))
 	began := time.Now()
 	err = a.DropFailedIf(ctx, request.MessageId, dropCheck(ctx, a, request.Version))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -69,7 +70,8 @@ func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequ
 
 // mentions reports whether the id, the source or the error of a message contains a text, which is in lower case.
 func mentions(m *adapter.FailedMessage, text string) bool {
-	return timeline.Contains(m.MessageID, text) || timeline.Contains(m.Source, text) || timeline.Contains(m.Cause(), text)
+	return logid.IsDigestOf(text, m.MessageID) ||
+		timeline.Contains(m.MessageID, text) || timeline.Contains(m.Source, text) || timeline.Contains(m.Cause(), text)
 }
 
 // pageEnd is the first message after a page. Unlike an offset, it stays valid while messages come and go.

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -195,6 +196,9 @@ func listOfMaster[L list](ctx context.Context, id string, own L, ask func(ctx co
 func (s *router) logCommand(who, command string) {
 	s.log.Info("an operator asks for a change", "command", command, "by", cmp.Or(Text(who), "an unnamed operator"))
 }
+
+// loggedID returns a message id for the command of logCommand.
+func loggedID(id string) string { return ShellWord(logid.Of(id)) }
 
 // otherMaster returns the id of the master if that is another node, and "" if it is this one or not known.
 func (s *router) otherMaster() string {

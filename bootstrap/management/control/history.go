@@ -164,7 +164,7 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 	if err != nil {
 		return nil, err
 	}
-	s.logCommand(request.Who, "history resend "+ShellWord(request.MessageId))
+	s.logCommand(request.Who, "history resend "+loggedID(request.MessageId))
 	audited := s.auditMessages(ctx, s.messageChange(ctx, request.Who, "history resend", request.MessageId, ""))
 	if err := cmp.Or(concurrent, copyRefusal(plan, request)); err != nil {
 		audited.end(ctx, request.MessageId, adapter.Outcome{}, err)

@@ -478,7 +478,7 @@ func (s *inflightHandler) failInflight(ctx context.Context, request *controlv1.F
 
 func (s *inflightHandler) failIn(ctx context.Context, a *adapter.Adapter, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
 	audited := s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, "inflight fail", request.MessageId, request.Reason))
-	s.logCommand(request.Who, "inflight fail "+ShellWord(request.MessageId))
+	s.logCommand(request.Who, "inflight fail "+loggedID(request.MessageId))
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(request.WaitNanos), 10*time.Second))
 	defer cancel()
 	began, reason := time.Now(), "moved to the store by an operator"

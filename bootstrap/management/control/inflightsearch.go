@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/logid"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -44,7 +45,8 @@ func (s *inflightHandler) searchInflight(ctx context.Context, request *controlv1
 	}
 	w, ids, members, writers := whereaboutsOf(a), setOf(open.Ids), queues.Select(open.Ids), setOf(open.Writers)
 	for _, f := range s.activeFlights(ctx, w) {
-		inOwnID := timeline.InSet(request.KeyWorkflows, f.Workflow) && strings.Contains(f.MessageID, request.Text)
+		inID := strings.Contains(f.MessageID, request.Text) || logid.IsDigestOf(request.Text, f.MessageID)
+		inOwnID := inID && timeline.InSet(request.KeyWorkflows, f.Workflow)
 		hasText := request.Text == "" || ids[f.MessageID] || inOwnID
 		if hasText && page.takes(f.Workflow, queues.NameOf(f.MessageID), f.Received) {
 			page.out.Messages = append(page.out.Messages, w.ofFlight(f))

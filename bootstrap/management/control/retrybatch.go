@@ -75,7 +75,7 @@ func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1
 		refusals[id] = "left out, because " + refusal
 	}
 	flags := ChoiceFlags(request.Choice)
-	s.logCommand(request.Who, fmt.Sprintf("failed retry%s %s (the first of up to %d)", flags, ShellWord(ids[0]), len(ids)))
+	s.logCommand(request.Who, fmt.Sprintf("failed retry%s %s (the first of up to %d)", flags, loggedID(ids[0]), len(ids)))
 	entry := change(request.Who, "failed retry --all"+flags, s.records.subjects(ctx, ids...)...)
 	entry.Continues, _ = strconv.ParseUint(request.ActionId, 16, 64) // without a valid id, the batch gets its own entry
 	audited := s.auditMessages(ctx, entry)
@@ -121,7 +121,7 @@ func (s *failedHandler) retrySome(ctx context.Context, a *adapter.Adapter, ids [
 	endGroup := store.GroupRemovals()
 	defer func() {
 		if err := endGroup(); err != nil {
-			s.log.Error("the removal of retried messages from the failed-message store could not be completed", "error", err)
+			s.log.Error("the removal of retried messages from the failed-message store could not be completed", "error", redact.WithoutValues(err))
 		}
 	}()
 	versions := map[string]string{}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -61,11 +62,11 @@ func (m *mirror) judge(messageID string, result contract.CommitResult, err error
 		m.lost("another term writes the mirror")
 		return ports.ErrNotLeading
 	case result == contract.Invalid:
-		return fmt.Errorf("mirror message %s: %w: %w", messageID, ports.ErrRefused, err)
+		return fmt.Errorf("mirror message %s: %w: %w", logid.Of(messageID), ports.ErrRefused, err)
 	case err != nil:
-		return fmt.Errorf("mirror message %s: %w", messageID, err)
+		return fmt.Errorf("mirror message %s: %w", logid.Of(messageID), err)
 	case result == contract.NoRoom:
-		return fmt.Errorf("mirror message %s: %s", messageID, result)
+		return fmt.Errorf("mirror message %s: %s", logid.Of(messageID), result)
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/plugins/contract/contracttest"
 	"github.com/understudy-ha/understudy/profiler"
@@ -249,7 +250,7 @@ func checkJourney(t *testing.T, c *collector) {
 	} {
 		got := c.spans[i]
 		const begun = 1_800_000_000_000_000_000
-		attributes := "messaging.message.id=m1 " + want.attributes + " understudy.term=7:n1 understudy.workflow=in-to-out"
+		attributes := "messaging.message.id=" + logid.Of("m1") + " " + want.attributes + " understudy.term=7:n1 understudy.workflow=in-to-out"
 		if got.GetName() != want.name || got.GetKind() != want.kind || got.GetStartTimeUnixNano() != begun+want.start ||
 			got.GetEndTimeUnixNano() != begun+want.end || got.GetStatus().GetCode() != want.status || flat(got.GetAttributes()) != attributes {
 			t.Errorf("span %d is %v\nwant %+v\nwith %s", i, got, want, attributes)

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -159,7 +160,7 @@ func (s *spans) tidy() {
 
 func attributes(e *profiler.StepEvent) []attribute.KeyValue {
 	out := []attribute.KeyValue{
-		attrMessage.String(text(e.MessageID)), attrWorkflow.String(text(e.WorkflowID)), attrComponent.String(text(e.StepInstanceID)),
+		attrMessage.String(text(logid.Of(e.MessageID))), attrWorkflow.String(text(e.WorkflowID)), attrComponent.String(text(e.StepInstanceID)),
 		attrKind.String(e.StepType.String()), attrType.String(text(e.StepName)), attrOrder.Int(e.Order),
 	}
 	// Steps run on the master only, or on a node without an election.

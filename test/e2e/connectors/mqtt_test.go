@@ -201,3 +201,28 @@ func BenchmarkMQTT(b *testing.B) {
 		},
 	}.run(b)
 }
+
+// TestMQTTMarkedData adds a real broker to TestMarkedData in test/e2e. The broker refuses the topic that the producer makes of a value.
+func TestMQTTMarkedData(t *testing.T) {
+	t.Parallel()
+	broker := testserver.StartMosquitto(t, "log_type subscribe")
+	login := fmt.Sprintf("url: 'mqtt://%s', user: %s, password: %s", broker.Address, testserver.MQTTUser, testserver.MQTTPassword)
+	c := newCluster(t, cluster.Options{Nodes: 1, Keyed: true, Properties: map[string]string{"log.level": "debug"}, Adapter: mqttAdapter(
+		fmt.Sprintf("{id: maps, consumer: {mqtt: {%s, topics: 'in/#'}}, services: [{mapping: 'root = this.born.number()'}], producer: {drop: {}}}", login),
+		fmt.Sprintf("{id: relay, consumer: {mqtt: {%s, topics: 'in/+'}}, producer: {mqtt: {%[1]s, topic: 'forbidden/${! this.born }'}}}", login),
+	)})
+	must(t, c.Start())
+	o := operator{t: t, cluster: c, node: settled(t, c)}
+	must(t, awaitSubscriptions(broker, publishLines(broker, "in/Qzxtopic"), "in/#", "in/+")(within(t), []string{`{"born": "Qzxpayload"}`}))
+	o.await("failed list", "Qzxpayload")
+	failure := regexp.MustCompile(`"workflow":"relay".*"message-id":"plant/.*"error":`) // the id has no value, so it is not replaced
+	eventually(t, "the log has the refusal", func() error {
+		if log := o.node.Log.String(); !failure.MatchString(log) {
+			return errors.New(log)
+		}
+		return nil
+	})
+	if marked := regexp.MustCompile(`.*Qzx.*`).FindString(o.node.Log.String()); marked != "" {
+		t.Errorf("the log has %s", marked)
+	}
+}

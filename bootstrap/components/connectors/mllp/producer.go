@@ -286,7 +286,7 @@ func (p *producer) noteOf(received ack.Received) string {
 
 // refusedLater reports a negative acknowledgement of a message that has ended as delivered.
 func (p *producer) refusedLater(message sent, received ack.Received) {
-	p.log.Error("the receiver has refused a message that counts as delivered", "address", p.address, "id", message.messageID, "answer", received.Summary())
+	p.log.Error("the receiver has refused a message that counts as delivered", "address", p.address, "message-id", message.messageID, "answer", received.Summary())
 	if message.annotate != nil {
 		message.annotate(message.messageID, "after the delivery, "+p.noteOf(received))
 	}

@@ -275,7 +275,7 @@ func (a *Appender) plan(file File, index *index, parts []Part) (w write, err err
 			}
 		}
 		if len(w.text) == 0 && a.lacksSeparator(part.File, w.offset) {
-			a.config.Logger.Warn("file ends within a message, whose writer has died: the next one begins after a separator", "path", part.File)
+			a.config.Logger.Warn("file ends within a message, whose writer has died: the next one begins after a separator", "target", part.File)
 			w.text = append(w.text, a.config.Separator...)
 		}
 		if index != nil {

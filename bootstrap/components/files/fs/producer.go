@@ -145,7 +145,7 @@ func (p *Producer) note(part *component.Message, name string) {
 	path := filepath.FromSlash(name)
 	if err := p.journal.record(part, path); err != nil {
 		p.config.Logger.Error("file was written, but not noted in the journal",
-			"path", path, "journal", p.config.Journal, "error", err)
+			"message-id", part.ID, "journal", p.config.Journal, "error", err)
 	}
 }
 
