@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -59,37 +57,34 @@ func (a *Adapter) PlanCopy(ctx context.Context, o Original) (CopyPlan, error) {
 	return c.CopyPlan, err
 }
 
-// ErrCopyInDoubt is returned if the mirror may have a copy that this master has not begun.
-var ErrCopyInDoubt = errors.New("may or may not be sent by the next master")
-
-// Resend gives a workflow a copy of a message, under a new id. It returns that id when the mirror has the copy.
-func (a *Adapter) Resend(ctx context.Context, o Original) (string, error) {
+// Resend gives a workflow a copy of a message, under an id that no message has had. It returns when the mirror has the copy.
+func (a *Adapter) Resend(ctx context.Context, o Original, id string) error {
 	r, unlock, err := a.lockWorkflows(ctx, o.Workflow)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer unlock()
 	c, err := r.planCopy(o)
 	if err != nil {
-		return "", err
+		return err
 	}
-	copied, err := r.newCopy(o, c)
+	copied, err := r.newCopy(o, c, id)
 	if err != nil {
-		return "", fmt.Errorf("the copy of message %s cannot be encoded: %w", o.MessageID, err)
+		return fmt.Errorf("the copy of message %s cannot be encoded: %w", o.MessageID, err)
 	}
-	claim, _ := r.Table.TryClaim(copied.MessageID) // nobody else knows the id
+	claim, _ := r.Table.TryClaim(copied.MessageID) // no other message has the id
 	if err := r.insertCopy(copied.Entry); err != nil {
 		claim.Release()
 		if errors.Is(err, ports.ErrRefused) {
-			return "", fmt.Errorf("the mirror does not take the copy: %w", err)
+			return fmt.Errorf("the mirror does not take the copy: %w", err)
 		}
-		return "", fmt.Errorf("the copy %s %w; look for it before you try again: %w", copied.MessageID, ErrCopyInDoubt, err)
+		return inDoubt{fmt.Errorf("the copy %s may or may not be sent by the next master; look for it before you try again: %w", id, err)}
 	}
 	if o.Step != "" && r.Recorder != nil && c.loop.Workflow.Config.History != spec.HistoryOff {
 		r.RecordCopyKeys(&copied, o.MessageID, o.Keys)
 	}
 	c.loop.ReplayLater(worker.Replay{Claim: claim, Record: copied, Original: o.MessageID})
-	return copied.MessageID, nil
+	return nil
 }
 
 // planCopy decides how a copy begins. The caller holds the lifecycle lock.
@@ -151,9 +146,9 @@ func ticketOfCopy(w *worker.Workflow, c plannedCopy, kept record.Ticket) (ticket
 }
 
 // newCopy gives a copy its id, its metadata and its place at the end of a line.
-func (r *run) newCopy(o Original, c plannedCopy) (copied flow.Record, err error) {
+func (r *run) newCopy(o Original, c plannedCopy, id string) (copied flow.Record, err error) {
 	defer ports.Recover("encoding", &err)
-	copied.Entry.Entry = cluster.Entry{MessageID: uuid.NewString(), WorkflowID: o.Workflow, State: cluster.EntryReceived, Step: c.Step, Received: time.Now()}
+	copied.Entry.Entry = cluster.Entry{MessageID: id, WorkflowID: o.Workflow, State: cluster.EntryReceived, Step: c.Step, Received: time.Now()}
 	for _, b := range c.batches {
 		b.SetMeta(ports.MetaMessageID, copied.MessageID)
 		b.SetMeta(ports.MetaResentFrom, o.MessageID)

@@ -26,9 +26,17 @@ type Dropped = inflight.Dropped
 // ErrBusy, unless force is set: then the worker is interrupted and drops it, and ctx limits the wait. The error is ErrNoSuchInFlight if
 // there is no such message, or it finished first.
 func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped, error) {
+	return a.DropSupervised(ctx, id, with, Supervision{})
+}
+
+// DropSupervised is Drop with a Supervision.
+func (a *Adapter) DropSupervised(ctx context.Context, id string, with DropOrder, s Supervision) (Dropped, error) {
 	r := a.current.Load()
 	if r == nil {
 		return Dropped{}, ErrNotRunning
+	}
+	if err := s.check(id); err != nil {
+		return Dropped{}, err
 	}
 	if cluster.IsMember(id) {
 		return Dropped{}, r.dropMember(ctx, id, with)
@@ -37,6 +45,9 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 		claim, released := r.Table.TryClaim(id)
 		if claim != nil {
 			defer claim.Release()
+			if err := s.check(id); err != nil {
+				return Dropped{}, err
+			}
 			return r.dropUnclaimed(claim, id, with) //nolint:contextcheck // what has begun goes on when the caller has gone
 		}
 		order, at := r.Table.OrderDrop(id, &inflight.Drop{DropOrder: with})
@@ -49,16 +60,42 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 		select {
 		case <-released:
 		case <-ctx.Done():
+			s.continues(id, released, func() (Outcome, error) { return r.lateDrop(id, order) })
 			return Dropped{Pending: true}, nil
 		}
 		if order.Result != nil {
 			return *order.Result, nil
 		}
 		if err := r.Halted(); err != nil {
-			return Dropped{}, fmt.Errorf("message %s was not dropped: %w", id, err)
+			return Dropped{}, inDoubt{fmt.Errorf("message %s was not dropped: %w", id, err)}
 		}
 		// The claim was released without a drop. Perhaps the message waits now.
+		if err := s.check(id); err != nil {
+			return Dropped{}, err
+		}
 	}
+}
+
+// lateDrop returns the end of a drop that was pending.
+func (r *run) lateDrop(id string, order *inflight.Drop) (Outcome, error) {
+	if order.Result != nil {
+		return DropOutcome(*order.Result), nil
+	}
+	if err := r.Halted(); err != nil {
+		return Outcome{}, inDoubt{fmt.Errorf("message %s was not dropped: %w", id, err)}
+	}
+	return Outcome{}, fmt.Errorf("message %s was not dropped: it has finished, failed or returned to its source first", id)
+}
+
+// DropOutcome returns the result of a drop as that of any other action.
+func DropOutcome(dropped Dropped) Outcome {
+	switch {
+	case dropped.Pending:
+		return Outcome{State: RetryUnderWay}
+	case dropped.PossibleDuplicate:
+		return Outcome{State: RetryDone, Error: "a receiver may have it"}
+	}
+	return Outcome{State: RetryDone}
 }
 
 // dropUnclaimed drops a message that no worker has.
@@ -73,7 +110,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 		if found {
 			r.Table.Put(w)
 		}
-		return Dropped{}, fmt.Errorf("message %s: this node stopped to lead before its drop was committed, so the next master may have it: %w", id, err)
+		return Dropped{}, inDoubt{fmt.Errorf("message %s: this node stopped to lead before its drop was committed, so the next master may have it: %w", id, err)}
 	case absent && !found:
 		return Dropped{}, fmt.Errorf("%w: %q; it has just come to its end, or gone back to its source", ErrNoSuchInFlight, id)
 	}
@@ -157,7 +194,7 @@ func (a *Adapter) DropFailedIf(ctx context.Context, id string, check func(id str
 	}
 	if _, err := r.commitDrop(id, &m.Waiting, DropOrder{}); err != nil { // a change that is on its way to the mirror cannot be taken back
 		r.putBack(m)
-		return fmt.Errorf("message %s was not dropped: %w", id, err)
+		return inDoubt{fmt.Errorf("message %s was not dropped: %w", id, err)}
 	}
 	defer m.claim.Release()
 	a.log.Warn("a message was dropped at an operator's request", "message-id", id, "workflow", m.WorkflowID, "reason", m.Reason)

@@ -138,7 +138,28 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 	if err != nil {
 		return nil, err
 	}
-	f, err = r.keeper.sync(ctx, &m.Waiting)
+	if f, err = r.keeper.sync(ctx, &m.Waiting); err != nil && r.Halted() != nil {
+		err = inDoubt{err}
+	}
+	return f.Payload, err
+}
+
+// EditedPayload returns the payload of a failed message with every correction that the mirror or the store has. Early in a term,
+// FailedMessage may lack those of the mirror.
+func (a *Adapter) EditedPayload(ctx context.Context, id string) ([]byte, error) {
+	r := a.current.Load()
+	if r == nil {
+		return nil, ErrNotRunning
+	}
+	m, err := r.reserve(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { r.putBack(m) }()
+	if r.Store == nil || m.Status != flow.InStore {
+		return nil, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
+	}
+	f, err := r.keeper.sync(ctx, &m.Waiting)
 	return f.Payload, err
 }
 

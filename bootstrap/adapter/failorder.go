@@ -24,20 +24,27 @@ const (
 // Fail moves a message in flight to the failed-message store, with reason as its error. If a receiver has some of its parts, each
 // of the others becomes a failed message; stored counts them. The order stays in effect when ctx ends.
 func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err error) {
-	notMoved := func(why error) error { return fmt.Errorf("message %s %w: %w", id, ErrNotMoved, why) }
+	return a.FailSupervised(ctx, id, reason, Supervision{})
+}
+
+// FailSupervised is Fail with a Supervision.
+func (a *Adapter) FailSupervised(ctx context.Context, id, reason string, s Supervision) (stored int, err error) {
 	r := a.current.Load()
 	if r == nil {
 		return 0, ErrNotRunning
 	}
 	if r.Store == nil && r.HandOver == nil {
-		return 0, notMoved(errors.New("this node has none"))
+		return 0, notMoved(id, errors.New("this node has none"))
 	}
 	f, known := a.Flight(id)
 	if !known {
 		return 0, fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
 	}
+	if err := s.check(id); err != nil {
+		return 0, err
+	}
 	if u := a.unit(f.Workflow); u != nil && u.isPlaceholder() {
-		return 0, notMoved(errors.New("its workflow cannot be built on this node, so it blocks nothing"))
+		return 0, notMoved(id, errors.New("its workflow cannot be built on this node, so it blocks nothing"))
 	}
 	if last, _, _ := strings.Cut(f.Reason, "; it is "); last != "" { // without the next attempt
 		reason += "; its last error: " + last
@@ -47,19 +54,17 @@ func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err 
 		order = a.failWaiting(ctx, f, reason)
 	}
 	if order == nil {
-		return 0, notMoved(fmt.Errorf("no worker has it, so it blocks nothing: %s", f.Activity))
+		return 0, notMoved(id, fmt.Errorf("no worker has it, so it blocks nothing: %s", f.Activity))
 	}
 	for order != nil {
 		select {
 		case <-order.Done:
 		case <-ctx.Done():
-			return 0, notMoved(errors.New("its step has not stopped yet; it is moved then, unless this node steps down first"))
+			s.continues(id, order.Done, func() (Outcome, error) { return Outcome{State: RetryDone}, r.failError(id, order) })
+			return 0, notMoved(id, errors.New("its step has not stopped yet; it is moved then, unless this node steps down first"))
 		}
-		switch {
-		case order.Stored > 0 && order.Refused == nil:
-			return order.Stored, nil
-		case order.Applied:
-			return order.Stored, notMoved(cmp.Or(order.Refused, r.Halted(), errors.New("the store is full, its workflow stops, or only its source has the content")))
+		if err := r.failError(id, order); err == nil || order.Applied {
+			return order.Stored, err
 		}
 		order = nil
 		for looks := 0; order == nil && looks < redeliveryLooks && wait.Sleep(ctx, redeliveryPause); looks++ {
@@ -69,7 +74,27 @@ func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err 
 			order = a.failWaiting(ctx, f, reason)
 		}
 	}
-	return 0, notMoved(errors.New("it has just finished, or returned to its source"))
+	return 0, notMoved(id, errEndedFirst)
+}
+
+var errEndedFirst = errors.New("it has just finished, or returned to its source")
+
+func notMoved(id string, why error) error {
+	return fmt.Errorf("message %s %w: %w", id, ErrNotMoved, why)
+}
+
+// failError returns why an order that has ended has not moved its message, or nil.
+func (r *run) failError(id string, order *inflight.FailOrder) error {
+	halted := r.Halted()
+	switch {
+	case order.Stored > 0 && order.Refused == nil:
+		return nil
+	case !order.Applied:
+		return notMoved(id, errEndedFirst)
+	case order.Refused == nil && halted != nil:
+		return inDoubt{notMoved(id, halted)}
+	}
+	return notMoved(id, cmp.Or(order.Refused, errors.New("the store is full, its workflow stops, or only its source has the content")))
 }
 
 // failWaiting returns nil unless the message waits for its source, or for the start of its workflow.

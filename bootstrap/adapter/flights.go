@@ -56,6 +56,13 @@ type Flight struct {
 	Unmirrored bool
 	// Behind is the message that one with ActivityInLine waits for.
 	Behind string
+	// Failures is how often a message that is being retried has failed before.
+	Failures int
+}
+
+// WaitsForOperator reports whether the message is held or has failed.
+func (f Flight) WaitsForOperator() bool {
+	return f.Activity == ActivityHeld || f.Activity == ActivityFailed
 }
 
 // Flights returns the messages in flight by their ids, nil if the adapter does not work.
@@ -68,6 +75,7 @@ func (a *Adapter) Flights() map[string]Flight {
 	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) { found[id] = flightOf(id, w, owner) })
 	for id, f := range found {
+		f.Failures = r.Table.Failures(id)
 		found[id] = r.withTurn(f)
 	}
 	return found
@@ -77,6 +85,7 @@ func (a *Adapter) Flights() map[string]Flight {
 func (a *Adapter) Flight(id string) (f Flight, found bool) {
 	if r := cmp.Or(a.current.Load(), a.draining.Load()); r != nil {
 		r.Table.One(id, func(id string, w *inflight.Waiting, owner inflight.Owner) { f, found = flightOf(id, w, owner), true })
+		f.Failures = r.Table.Failures(id)
 		f = r.withTurn(f)
 	}
 	return f, found

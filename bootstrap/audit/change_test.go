@@ -189,10 +189,10 @@ func TestAnotherNodeRecordsLostResults(t *testing.T) {
 	unresolved := func(node string) ([]Unresolved, string) {
 		found, err := c.up[node].Unresolved(ctx)
 		c.must(err)
-		slices.SortFunc(found, func(a, b Unresolved) int { return strings.Compare(a.MessageID, b.MessageID) })
+		slices.SortFunc(found, func(a, b Unresolved) int { return strings.Compare(a.MessageId, b.MessageId) })
 		var ids []string
 		for _, u := range found {
-			ids = append(ids, u.MessageID)
+			ids = append(ids, u.MessageId)
 		}
 		return found, strings.Join(ids, " ")
 	}

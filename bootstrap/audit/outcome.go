@@ -28,6 +28,8 @@ const (
 	Released = "released"
 	// StillWaiting is that of a message which waits for an operator again, after its master has crashed or stopped during the change.
 	StillWaiting = "still waiting"
+	// NotSaved is that of an edit which the next master lacks. The node that has crashed may bring it when it returns.
+	NotSaved = "not saved"
 	// left is that of a message which a master has left to the next one.
 	left = "left"
 )
@@ -82,7 +84,7 @@ type listed struct {
 // put adds a message, or replaces its earlier result. One that is done stays so, although a later batch that names it again is refused.
 // An erased message has no id.
 func (l *listed) put(m *auditv1.Subject) {
-	m.Hashes = nil
+	m.Hashes, m.Evidence = nil, ""
 	if i, found := l.position[m.MessageId]; found && m.MessageId != "" {
 		if !isDone(l.change.Messages[i]) {
 			l.change.Messages[i] = m

@@ -15,18 +15,20 @@ const unresolvedDays = 2
 
 // Unresolved is a message of a change whose node has recorded no result for it.
 type Unresolved struct {
-	// Command is that of the change. Began is when its node recorded that it would act on the message, by that node's clock.
-	Command, MessageID string
-	Began              time.Time
+	// Command, Node and Who are those of the change.
+	Command, Node, Who string
+	// Began is when that node recorded that it would act on the message, by its clock.
+	Began time.Time
+	// Subject has the latest result of the message, if there is one.
+	*auditv1.Subject
 
-	entry   *auditv1.Entry
-	subject *auditv1.Subject
+	entry *auditv1.Entry
 	// sequence is that of the latest entry about the message.
 	sequence int64
 }
 
 // Unresolved returns the messages whose results another node, or an earlier process of this one, has not recorded, and those that a master
-// has left to the next. It leaves out a message that a later change names, because its state may be the result of that one.
+// has left to the next or found NotSaved. It leaves out a message that a later change names, because its state may be the result of that one.
 func (t *Trail) Unresolved(ctx context.Context) ([]Unresolved, error) {
 	t.Sync(ctx)
 	var entries []*auditv1.Entry
@@ -45,7 +47,7 @@ func (t *Trail) Unresolved(ctx context.Context) ([]Unresolved, error) {
 		return nil, err
 	}
 	return slices.DeleteFunc(unresolvedOf(entries), func(u Unresolved) bool {
-		return u.entry.Node == t.options.Node && u.entry.Sequence >= t.began && u.subject.Outcome != left
+		return u.entry.Node == t.options.Node && u.entry.Sequence >= t.began && u.Outcome != left
 	}), nil
 }
 
@@ -58,10 +60,10 @@ func unresolvedOf(entries []*auditv1.Entry) []Unresolved {
 			switch {
 			case m.MessageId == "" || e.Sequence == 0: // erased, or of a version that records no results of messages
 			case e.Command != "" && e.Outcome == "":
-				latest[m.MessageId] = Unresolved{e.Command, m.MessageId, time.Unix(0, e.Sequence), e, m, e.Sequence}
+				latest[m.MessageId] = Unresolved{e.Command, e.Node, e.Who, time.Unix(0, e.Sequence), m, e, e.Sequence}
 			case e.Command == "" && (!found || u.entry.Id != e.OutcomeOf): // the late result of an earlier change
-			case e.Command == "" && isUnknown(m):
-				u.subject, u.sequence = m, e.Sequence
+			case e.Command == "" && (isUnknown(m) || m.Outcome == NotSaved):
+				u.Subject, u.sequence = m, e.Sequence
 				latest[m.MessageId] = u
 			default:
 				delete(latest, m.MessageId)
@@ -82,7 +84,7 @@ func (t *Trail) Resolve(ctx context.Context, messages []Unresolved, results []Re
 		id := u.entry.Id
 		c := cmp.Or(changes[id], &Change{trail: t, unixNano: u.entry.UnixNano})
 		r.Index = len(c.messages)
-		c.messages, c.entryOf = append(c.messages, u.subject), append(c.entryOf, id)
+		c.messages, c.entryOf = append(c.messages, u.Subject), append(c.entryOf, id)
 		changes[id], reports[id] = c, append(reports[id], r)
 	}
 	for id, c := range changes {

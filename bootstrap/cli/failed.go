@@ -165,7 +165,7 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 			resolve := failedResolver(dataDir, output).forDrop()
 			resolve.exact = resolve.exact || all
 			return eachMessage(cmd, ids, askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
-				r, err := ask(cmd.Context(), dataDir, askTimeout,
+				r, err := askOnce(cmd, dataDir, askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.DropFailedResponse, error) {
 						return c.DropFailed(ctx, &controlv1.DropFailedRequest{MessageId: id, Version: version, Who: whoAmI()})
 					})
@@ -182,6 +182,7 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 	output.add(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "all messages, or all that match the filters")
 	addIfVersion(cmd, &version)
+	addRequestID(cmd)
 	filter.add(cmd)
 	return cmd
 }

@@ -193,6 +193,7 @@ func printInflightMessage(w io.Writer, r *controlv1.ShowInflightResponse) error 
 		{"bytes", strconv.FormatInt(m.Bytes, 10)},
 		{"a receiver may have it", strconv.FormatBool(m.PossibleDuplicate)},
 		{"in the mirror", strconv.FormatBool(m.Mirrored)},
+		{"version", m.Version},
 	})
 	if err != nil {
 		return err
@@ -304,7 +305,7 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	var timeout timeoutFlag
 	var force bool
-	var reason string
+	var reason, version string
 	cmd := &cobra.Command{
 		Use: "drop ID...", Short: "discard messages permanently",
 		Long: "Discards each message permanently: it counts as done, and its source is acknowledged. The log records the operator and --reason.\n" +
@@ -317,10 +318,10 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 			}
 			resolve := inflightResolver(dataDir, output).forDrop()
 			return eachMessage(cmd, ids, time.Duration(timeout)+askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
-				r, err := ask(cmd.Context(), dataDir, time.Duration(timeout)+askTimeout,
+				r, err := askOnce(cmd, dataDir, time.Duration(timeout)+askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.DropInflightResponse, error) {
 						return c.DropInflight(ctx, &controlv1.DropInflightRequest{
-							MessageId: id, Force: force, WaitNanos: int64(timeout), Who: whoAmI(), Reason: reason,
+							MessageId: id, Version: version, Force: force, WaitNanos: int64(timeout), Who: whoAmI(), Reason: reason,
 						})
 					})
 				if err != nil {
@@ -334,6 +335,8 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 	timeout.add(cmd, dropTimeout, "how long to wait for a worker that has the message; the drop continues after that")
 	cmd.Flags().BoolVar(&force, "force", false, "also a message that is being worked on")
 	cmd.Flags().StringVar(&reason, "reason", "", "the reason, for the log")
+	addIfInflightVersion(cmd, &version)
+	addRequestID(cmd)
 	return cmd
 }
 

@@ -14,7 +14,7 @@ import (
 func newInflightFailCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	var timeout timeoutFlag
-	var reason string
+	var reason, version string
 	cmd := &cobra.Command{
 		Use: "fail ID...", Short: "move blocking messages to the failed-message store",
 		Long: "Cancels the current step of each message and stores it as failed, so that the messages behind it continue. No on-error runs.\n" +
@@ -26,8 +26,10 @@ func newInflightFailCommand(dataDir func() (string, error)) *cobra.Command {
 			}
 			limit := time.Duration(timeout) + askTimeout
 			return eachMessage(cmd, ids, limit, inflightResolver(dataDir, output).wrap(cmd.Context(), func(id string) error {
-				r, err := ask(cmd.Context(), dataDir, limit, func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.FailInflightResponse, error) {
-					return c.FailInflight(ctx, &controlv1.FailInflightRequest{MessageId: id, WaitNanos: int64(timeout), Who: whoAmI(), Reason: reason})
+				r, err := askOnce(cmd, dataDir, limit, func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.FailInflightResponse, error) {
+					return c.FailInflight(ctx, &controlv1.FailInflightRequest{
+						MessageId: id, Version: version, WaitNanos: int64(timeout), Who: whoAmI(), Reason: reason,
+					})
 				})
 				if err != nil {
 					return err
@@ -39,6 +41,8 @@ func newInflightFailCommand(dataDir func() (string, error)) *cobra.Command {
 	output.add(cmd)
 	timeout.add(cmd, dropTimeout, "how long to wait for the worker; the move continues after that")
 	cmd.Flags().StringVar(&reason, "reason", "", "the reason, which is stored with the message")
+	addIfInflightVersion(cmd, &version)
+	addRequestID(cmd)
 	return cmd
 }
 

@@ -65,6 +65,11 @@ func addIfVersion(cmd *cobra.Command, version *string) {
 	notWithAll(cmd, "if-version", "a version belongs to one message, so name that message by its id")
 }
 
+// addIfInflightVersion is addIfVersion for a message that may still be under way.
+func addIfInflightVersion(cmd *cobra.Command, version *string) {
+	cmd.Flags().StringVar(version, "if-version", "", "only if the message still has the `version` that inflight show has printed")
+}
+
 // termFlag is --if-term, as NUMBER or NUMBER:NODE.
 type termFlag struct{ term *clusterv1.Term }
 

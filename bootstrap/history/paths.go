@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -37,6 +38,17 @@ func (h *History) Paths(ctx context.Context, messages []*historyv1.Summary, fres
 		}
 	})
 	return paths, err
+}
+
+// Successor returns the id of the message that a queue has made of a member, or "" if none is recorded. writer has written the member.
+func (h *History) Successor(ctx context.Context, writer, member string) (id string, err error) {
+	_, err = h.read(ctx, false, func(view *store.View) {
+		records := newJourneyRecords(ctx, view)
+		if id = queues.MessageID(member); records.Message(id, "") == nil {
+			id = records.Group([]string{writer}, member)
+		}
+	})
+	return id, cmp.Or(err, ctx.Err())
 }
 
 // journeyRecords implements journey.Records for one query. When its context has ended, it reads nothing more.

@@ -29,7 +29,8 @@ import (
 type actionDesk struct {
 	t       *testing.T
 	cluster *cluster.Cluster
-	lenient atomic.Bool
+	// unavailable makes the receiver answer every order with 503.
+	lenient, unavailable atomic.Bool
 	// delay is the duration of each request, and gate holds the requests up while it is locked. arrived counts them before that.
 	delay, arrived atomic.Int64
 	gate           sync.RWMutex
@@ -43,13 +44,19 @@ const webOperatorToken = "limited-0123456789abcdef0123"
 // openActionDesk adds some settings to the workflow.
 func openActionDesk(t *testing.T, settings ...string) (d *actionDesk, master, standby *cluster.Node) {
 	t.Helper()
+	return openActionDeskWith(t, historyAdapter, settings...)
+}
+
+// openActionDeskWith takes a variant of historyAdapter.
+func openActionDeskWith(t *testing.T, variant string, settings ...string) (d *actionDesk, master, standby *cluster.Node) {
+	t.Helper()
 	binaries(t) // or skip
 	d, dir := &actionDesk{t: t}, t.TempDir()
 	receiver := httptest.NewServer(d)
 	t.Cleanup(receiver.Close)
 	tokens := filepath.Join(dir, "tokens")
 	check(t, os.WriteFile(tokens, []byte("alice "+operatorToken+"\nbob "+webOperatorToken+" operator web\n"), 0o600))
-	adapter := strings.Replace(fmt.Sprintf(historyAdapter, filepath.Join(dir, "in"), receiver.URL), "- workflows:", "- id: web\n      workflows:", 1)
+	adapter := strings.Replace(fmt.Sprintf(variant, filepath.Join(dir, "in"), receiver.URL), "- workflows:", "- id: web\n      workflows:", 1)
 	for _, setting := range settings {
 		adapter += "          " + setting + "\n"
 	}
@@ -67,6 +74,10 @@ func (d *actionDesk) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.gate.RLock()
 	defer d.gate.RUnlock()
 	time.Sleep(time.Duration(d.delay.Load()))
+	if d.unavailable.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
 	if strings.Contains(string(order), "bad") && !d.lenient.Load() {
 		http.Error(w, "no such article", http.StatusUnprocessableEntity)
 		return

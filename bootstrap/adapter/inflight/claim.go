@@ -20,6 +20,8 @@ type Claim struct {
 	interrupt func()
 	// hasTurn is set if the message may run in its line. hasPassedTurn takes it out of the line. They are guarded likewise.
 	hasTurn, hasPassedTurn bool
+	// failures is how often the message had failed when Take took it from the failed messages. It is guarded likewise.
+	failures int
 	// queuedIn is the id of the workflow that has queued the message for its workers, or nil.
 	queuedIn atomic.Pointer[string]
 
@@ -146,8 +148,21 @@ func (c *Claim) Take(statuses ...flow.Status) (w Waiting, found bool) {
 		if w, found = *r.waiting, slices.Contains(statuses, r.waiting.Status); found {
 			c.table.setWaitingLocked(r, nil)
 		}
+		if found && w.Status == flow.InStore {
+			c.failures = max(1, w.Failed().Attempts)
+		}
 	})
 	return w, found
+}
+
+// Failures returns how often a message that is being retried has failed before, and 0 for any other message.
+func (t *Table) Failures(id string) (n int) {
+	t.editKnown(id, func(r *row) {
+		if r.claim != nil {
+			n = r.claim.failures
+		}
+	})
+	return n
 }
 
 // Admit returns what is known of a message that a workflow's source has delivered. If the message waits for that delivery, its wait ends.

@@ -153,11 +153,11 @@ func (s *historyHandler) recordedSubjects(ctx context.Context, ids ...string) []
 
 // editChange describes an edit of a failed message that has this payload so far.
 func (s *failedHandler) editChange(ctx context.Context, request *controlv1.EditFailedRequest, payload []byte) *auditv1.Entry {
-	entry := s.records.messageChange(ctx, request.Who, "failed edit", request.MessageId, "")
+	entry := s.records.messageChange(ctx, request.Who, commandEdit, request.MessageId, "")
 	if parts, _ := failedstore.Parts(payload); int64(request.Part) < int64(len(parts)) { // otherwise the edit fails
 		entry.Edits = []*auditv1.Edit{audit.Difference(request.Part, parts[request.Part].Content, request.Content)}
 		parts[request.Part].Content = request.Content
-		entry.Id = editID(request.MessageId, parts)
+		entry.Id, entry.Messages[0].Evidence = editID(request.MessageId, parts), editEvidence(int(request.Part), request.Content)
 	}
 	return entry
 }
@@ -166,7 +166,7 @@ func (s *failedHandler) editChange(ctx context.Context, request *controlv1.EditF
 func (s *failedHandler) AuditFileEdit(ctx context.Context, f *ports.Failed) {
 	parts, _ := failedstore.Parts(f.Payload) // the store has just encoded it
 	s.trail.Detected(ctx, editID(f.MessageID, parts), func() *auditv1.Entry {
-		entry := change(timeline.FileEditor, "failed edit", s.records.recordedSubjects(ctx, f.MessageID)...)
+		entry := change(timeline.FileEditor, commandEdit, s.records.recordedSubjects(ctx, f.MessageID)...)
 		if a := s.engine.Adapter(); a != nil {
 			entry.Messages[0].Hashes = a.KeyHashes(f)
 		}

@@ -2,17 +2,26 @@ package control
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/audit"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/contract"
+	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 )
 
-// A master that crashes during a retry or a release records no results. The next master records them, from the state of each message.
+// A master that crashes during an action on messages records no results. The next master records them, from the state of each message.
+// This file finds that state, and auditverdict.go derives the result.
 
 // completeInterval is how often a master looks at the messages whose results it has yet to record.
 const completeInterval = time.Second
@@ -26,10 +35,11 @@ func (s *historyHandler) completeAudit(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		if !hasRead[term] {
+		if hasAdopted := s.hasAdopted.Swap(false); hasAdopted || !hasRead[term] {
 			var err error
 			open, err = s.trail.Unresolved(ctx) // the trail reports a store that fails
-			open, hasRead = slices.DeleteFunc(open, func(u audit.Unresolved) bool { return !sends(u.Command) }), map[string]bool{term: err == nil}
+			open = slices.DeleteFunc(open, func(u audit.Unresolved) bool { return lostActionOf(u.Command).verdict == nil })
+			hasRead = map[string]bool{term: err == nil}
 		}
 		if a, err := s.workingAdapter(); err == nil && len(open) > 0 {
 			open = s.resolve(ctx, a, open)
@@ -37,66 +47,131 @@ func (s *historyHandler) completeAudit(ctx context.Context) {
 	}
 }
 
-func sends(command string) bool {
-	return strings.HasPrefix(command, "failed retry") || command == "inflight release"
-}
-
-// resolve records the results that can be found, and returns the messages that are still in flight.
-func (s *historyHandler) resolve(ctx context.Context, a *adapter.Adapter, open []audit.Unresolved) (inFlight []audit.Unresolved) {
-	var atRest []audit.Unresolved
-	var ids []string
-	for _, u := range open {
-		if f, known := a.Flight(u.MessageID); known && f.Activity != adapter.ActivityFailed && f.Activity != adapter.ActivityHeld {
-			inFlight = append(inFlight, u)
-			continue
-		}
-		atRest, ids = append(atRest, u), append(ids, u.MessageID)
-	}
-	if len(ids) == 0 {
-		return inFlight
-	}
-	finished, err := s.FinishedMessages(ctx, ids)
+// resolve records the results that can be found, and returns the messages whose results are still to come.
+func (s *historyHandler) resolve(ctx context.Context, a *adapter.Adapter, open []audit.Unresolved) (pending []audit.Unresolved) {
+	states, err := s.statesOf(ctx, a, open)
 	if err != nil {
 		return open
 	}
-	isFinished, summaries := setOf(finished), s.history.Summaries(ctx, ids)
 	var results []audit.Result
-	for i, u := range atRest {
-		outcome, detail := endedAs(ports.Outcome(summaries[u.MessageID].GetOutcome()), isFinished[u.MessageID])
-		if m, err := a.FailedMessage(ctx, u.MessageID); err == nil && !isFinished[u.MessageID] {
-			outcome, detail = waitsAs(m, u.Began)
+	for i, u := range open {
+		action := lostActionOf(u.Command)
+		outcome, detail := action.verdict(u, states[i])
+		if outcome == audit.UnderWay {
+			pending = append(pending, u)
+			continue
 		}
-		if outcome != "" {
-			results = append(results, audit.Result{Index: i, Outcome: outcome, Detail: auditText("found by " + s.nodeID + " after a takeover or restart: " + detail)})
+		if outcome == u.Outcome { // an earlier master has found the same
+			continue
+		}
+		results = append(results, audit.Result{Index: i, Outcome: outcome, Detail: auditText("found by " + s.nodeID + " after a takeover or restart: " + detail)})
+		switch {
+		case outcome != audit.Done || action.event == "":
+		case action.event == timeline.ActionResend:
+			s.recordCopy(u.Began, u.Who, u.MessageId, u.Evidence)
+		default:
+			s.recordAction(u.Began, u.Who, action.event, u.MessageId)
 		}
 	}
-	s.trail.Resolve(ctx, atRest, results)
-	return inFlight
+	s.trail.Resolve(ctx, open, results)
+	return pending
 }
 
-// endedAs returns the result for a message with an outcome in the history. It is empty if nothing shows that the message has ended.
-func endedAs(recorded ports.Outcome, isFinished bool) (outcome, detail string) {
-	detail = "the history has it as " + string(recorded)
-	switch {
-	case recorded == ports.OutcomeDelivered, recorded == ports.OutcomePartial, recorded == ports.OutcomeFiltered:
-		return audit.Done, detail
-	case recorded == ports.OutcomeOnError:
-		return string(adapter.RetryOnError), detail
-	case recorded == ports.OutcomeDropped:
-		return string(adapter.RetryDropped), detail
-	case isFinished:
-		return audit.Done, "it has finished, and was probably delivered; the record of its outcome was lost"
+// statesOf returns the state of the message that shows the result of each action. It reads the engine, then the mirror, and then the
+// history: a message that ends meanwhile is in each of them before it leaves the one before.
+func (s *historyHandler) statesOf(ctx context.Context, a *adapter.Adapter, open []audit.Unresolved) ([]messageState, error) {
+	states, ids, recordsAll := make([]messageState, len(open)), make([]string, len(open)), s.recordsAll()
+	for i, u := range open {
+		ids[i] = u.MessageId
+		if u.Command == commandResend {
+			ids[i] = u.Evidence
+		}
+		var err error
+		if states[i], err = s.engineState(ctx, a, u, ids[i]); err != nil {
+			return nil, err
+		}
 	}
-	return "", ""
+	asking, cancel := context.WithTimeout(ctx, forwardTimeout)
+	defer cancel()
+	finished, _, err := s.node.Host().Mirror().Finished(asking, ids, contract.HeldMessages{})
+	hasMirror := !errors.Is(err, host.ErrNoMirror)
+	if err != nil && hasMirror {
+		return nil, err
+	}
+	isFinished, summaries := setOf(finished), s.history.Summaries(ctx, ids)
+	for i, id := range ids {
+		m := &states[i]
+		m.hasMirror, m.isFinished, m.recorded = hasMirror, isFinished[id], ports.Outcome(summaries[id].GetOutcome())
+		m.isOnSameNode, m.isRecorded = open[i].Node == s.nodeID, recordsAll || summaries[id].GetWorkflow() != ""
+		if m.isFinished {
+			m.waiting = nil // the store has yet to remove it
+		}
+	}
+	return states, nil
 }
 
-// waitsAs returns the result for a message that waits for an operator after an action that began at a time.
-func waitsAs(m adapter.FailedMessage, began time.Time) (outcome, detail string) {
-	switch {
-	case m.Failed.Failed.After(began) && !m.Held:
-		return string(adapter.RetryFailedAgain), m.Cause()
-	case m.MayHaveArrived():
-		return audit.StillWaiting, "it was interrupted or not started, and a receiver may have it"
+// engineState returns what the engine has of a message.
+func (s *historyHandler) engineState(ctx context.Context, a *adapter.Adapter, u audit.Unresolved, id string) (m messageState, err error) {
+	if cluster.IsMember(id) {
+		return s.memberState(ctx, a, id, u.Evidence)
 	}
-	return audit.StillWaiting, "it was interrupted or not started"
+	if f, known := a.Flight(id); known && !f.WaitsForOperator() {
+		return messageState{isInFlight: true}, nil
+	}
+	waiting, err := a.FailedMessage(ctx, id)
+	if err != nil { // it has ended, or cannot be read
+		m.hasMovedParts = u.Command == commandFail && hasMovedParts(ctx, a, id)
+		return m, nil
+	}
+	if m.waiting = &waiting; u.Command == commandEdit && !waiting.Held {
+		m.payload, err = a.EditedPayload(ctx, id)
+		m.isInFlight = err != nil && !errors.Is(err, ports.ErrNoSuchFailed) // another action has it at the moment
+	}
+	return m, nil
+}
+
+// memberState is engineState for the member of a queue. writer is the message that has written it.
+func (s *historyHandler) memberState(ctx context.Context, a *adapter.Adapter, id, writer string) (m messageState, err error) {
+	selected := queues.Select([]string{id})
+	if !a.EachMember(func(member *queues.Whereabouts) { m.isInFlight = m.isInFlight || selected.Has(member) }) {
+		return m, errQueuesNotLoaded
+	}
+	if !m.isInFlight && s.history != nil {
+		m.successor, err = s.history.Successor(ctx, writer, id)
+	}
+	return m, err
+}
+
+// hasMovedParts reports whether an operator has moved the undelivered parts of a message to the failed messages.
+func hasMovedParts(ctx context.Context, a *adapter.Adapter, id string) bool {
+	failed, _ := a.FailedMessages(ctx) // the error is about messages that are not in the list
+	return slices.ContainsFunc(failed, func(m adapter.FailedMessage) bool {
+		part, isPart := record.ParsePartID(m.MessageID)
+		return isPart && part.Parent == id && isMoved(m)
+	})
+}
+
+// recordsAll reports whether the history gets the messages of all workflows.
+func (s *historyHandler) recordsAll() bool {
+	for _, c := range s.engine.Config().Channels {
+		for i := range c.Workflows {
+			if c.Workflows[i].History == spec.HistoryOff {
+				return false
+			}
+		}
+	}
+	return s.history != nil
+}
+
+// withDropEvidence adds what dropVerdict needs to the entry for the drop of a message.
+func withDropEvidence(ctx context.Context, a *adapter.Adapter, id string, entry *auditv1.Entry) *auditv1.Entry {
+	subject := entry.Messages[0]
+	if _, writer := a.Member(id); writer != "" {
+		subject.Evidence, subject.Hashes = auditID(writer), append(subject.Hashes, ports.ErasureHash(auditID(writer)))
+	} else if m, err := a.FailedMessage(ctx, id); err == nil {
+		if _, isRetriedLater := record.CutPostponed(m.Error); !isRetriedLater {
+			subject.Evidence = waitedForOperator
+		}
+	}
+	return entry
 }

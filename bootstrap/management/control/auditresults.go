@@ -53,6 +53,9 @@ func (m *messageAudit) end(ctx context.Context, id string, outcome adapter.Outco
 		}
 		m.change = m.trail.Open(ctx, m.entry)
 	}
+	if m.underWay[id] != nil { // an error says only that the action has not ended in time
+		outcome.State, refused = adapter.RetryUnderWay, nil
+	}
 	m.endAll(ctx, []string{id}, []audit.Result{resultOf(0, outcome, refused)})
 }
 
@@ -80,6 +83,9 @@ func doneWith(detail string) adapter.Outcome {
 }
 
 func resultOf(index int, outcome adapter.Outcome, refused error) audit.Result {
+	if errors.Is(refused, adapter.ErrInDoubt) {
+		return audit.Result{Index: index, Outcome: string(adapter.RetryLeft), Detail: reasonOf(refused)}
+	}
 	if refused != nil {
 		return audit.Result{Index: index, Outcome: audit.Refused, Detail: reasonOf(refused)}
 	}

@@ -107,7 +107,7 @@ func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.Retr
 	if err != nil {
 		return nil, err
 	}
-	command := "failed retry" + ChoiceFlags(request.Choice)
+	command := commandRetry + ChoiceFlags(request.Choice)
 	s.logCommand(request.Who, command+" "+loggedID(request.MessageId))
 	id := request.MessageId
 	audited := s.auditMessage(ctx, a, id, s.records.messageChange(ctx, request.Who, command, id, ""))
@@ -161,7 +161,7 @@ func (s *failedHandler) editFailed(ctx context.Context, request *controlv1.EditF
 		return nil
 	})
 	if audited == nil {
-		audited = s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, "failed edit", request.MessageId, ""))
+		audited = s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, commandEdit, request.MessageId, ""))
 	}
 	audited.end(ctx, request.MessageId, doneWith(""), err)
 	if err != nil {
@@ -189,7 +189,8 @@ func (s *failedHandler) dropFailed(ctx context.Context, request *controlv1.DropF
 		return nil, err
 	}
 	s.logCommand(request.Who, "failed drop "+loggedID(request.MessageId))
-	audited := s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, "failed drop", request.MessageId, ""))
+	entry := s.records.messageChange(ctx, request.Who, commandDropFailed, request.MessageId, "")
+	audited := s.auditMessage(ctx, a, request.MessageId, withDropEvidence(ctx, a, request.MessageId, entry))
 	began := time.Now()
 	err = a.DropFailedIf(ctx, request.MessageId, dropCheck(ctx, a, request.Version))
 	audited.end(ctx, request.MessageId, doneWith(""), err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -34,6 +35,8 @@ type router struct {
 	trail  *audit.Trail
 	// uplink is nil unless the node is a worker.
 	uplink Uplink
+	// hasAdopted is set when another node has brought a failed message, which may have an edit that completeAudit has not found.
+	hasAdopted atomic.Bool
 }
 
 // notMasterError reports that another node is the master.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -17,7 +18,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
-	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -165,35 +165,43 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 		return nil, err
 	}
 	s.logCommand(request.Who, "history resend "+loggedID(request.MessageId))
-	audited := s.auditMessages(ctx, s.messageChange(ctx, request.Who, "history resend", request.MessageId, ""))
+	entry, id := s.messageChange(ctx, request.Who, commandResend, request.MessageId, ""), uuid.NewString()
+	entry.Messages[0].Evidence = id
+	audited := s.auditMessages(ctx, entry)
 	if err := cmp.Or(concurrent, copyRefusal(plan, request)); err != nil {
 		audited.end(ctx, request.MessageId, adapter.Outcome{}, err)
 		return nil, err
 	}
 	began := time.Now()
-	id, err := a.Resend(ctx, original)
-	if errors.Is(err, adapter.ErrCopyInDoubt) {
-		audited.end(ctx, request.MessageId, adapter.Outcome{State: audit.Unknown, Error: err.Error()}, nil)
+	err = a.Resend(ctx, original, id)
+	audited.end(ctx, request.MessageId, doneWith(copyDetail(id, plan)), err)
+	if errors.Is(err, adapter.ErrInDoubt) {
 		return nil, unknownOutcome("%v", err)
 	}
-	audited.end(ctx, request.MessageId, doneWith(copyDetail(id, plan)), err)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	s.recordRelatedAction(began, request.Who, timeline.ActionResend, request.MessageId, id)
-	s.recordRelatedAction(began, request.Who, timeline.ActionResend, id, "")
+	s.recordCopy(began, request.Who, request.MessageId, id)
 	return &historyv1.ResendHistoryResponse{MessageId: id, Copy: plan}, nil
 }
+
+// recordCopy adds a resend to the history of a message and of its copy.
+func (s *historyHandler) recordCopy(at time.Time, who, original, copied string) {
+	s.recordRelatedAction(at, who, timeline.ActionResend, original, copied)
+	s.recordAction(at, who, timeline.ActionResend, copied)
+}
+
+const sentAsCopy = "sent as the copy "
 
 // copyDetail describes a copy for the audit trail.
 func copyDetail(id string, plan *historyv1.CopyPlan) string {
 	switch {
 	case len(plan.GetMissing()) > 0:
-		return "sent as the copy " + id + ", which lacks a correction"
+		return sentAsCopy + id + ", which lacks a correction"
 	case plan.GetCorrected():
-		return "sent as the copy " + id + ", with the correction"
+		return sentAsCopy + id + ", with the correction"
 	}
-	return "sent as the copy " + id
+	return sentAsCopy + id
 }
 
 // EraseHistory implements management.Source. Neither the log nor the audit trail repeats the key or the id.

@@ -109,7 +109,7 @@ func (s *inflightHandler) inflight(ctx context.Context, id string) (*inflightVie
 
 // messages returns the messages of the view, the oldest first, and then the members of queues.
 func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage {
-	channels := s.channels()
+	channels, term := s.channels(), s.term()
 	var out []*controlv1.InflightMessage
 	seen := map[string]bool{}
 	for i := range v.table.Entries {
@@ -121,6 +121,7 @@ func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage
 		m := mirroredMessage(e)
 		if f, known := v.flights[e.MessageID]; known {
 			addFlight(m, f, s.nodeID)
+			m.Version = flightVersion(term, f)
 		}
 		out = append(out, m)
 	}
@@ -128,7 +129,7 @@ func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage
 		if f := v.flights[id]; !seen[id] && f.Activity != adapter.ActivityFailed { // those are in the failed-message store
 			m := &controlv1.InflightMessage{
 				MessageId: Text(id), Workflow: Text(f.Workflow), State: MessageReceived, NodeId: s.nodeID, Bytes: f.Bytes,
-				ReceivedUnixNano: unixNano(f.Received), PossibleDuplicate: f.PossibleDuplicate,
+				ReceivedUnixNano: unixNano(f.Received), PossibleDuplicate: f.PossibleDuplicate, Version: flightVersion(term, f),
 			}
 			addFlight(m, f, s.nodeID)
 			out = append(out, m)
@@ -138,7 +139,7 @@ func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage
 		m.Channel = channels[m.Workflow]
 	}
 	slices.SortStableFunc(out, func(a, b *controlv1.InflightMessage) int { return cmp.Compare(a.ReceivedUnixNano, b.ReceivedUnixNano) })
-	members, leftOut := v.members(s.engine.Adapter())
+	members, leftOut := v.members(s.engine.Adapter(), term)
 	v.leftOut = leftOut
 	return append(out, members...)
 }
@@ -286,6 +287,9 @@ func (s *inflightHandler) showInflight(ctx context.Context, request *controlv1.S
 	}
 	out := &controlv1.ShowInflightResponse{NodeId: s.nodeID, Master: v.master, MasterId: v.masterID, Message: messages[0]}
 	s.steps(out)
+	if v.flights[request.MessageId].WaitsForOperator() {
+		out.Message.Version = s.waitingVersion(ctx, request.MessageId)
+	}
 	if !out.Message.Mirrored {
 		out.Fault = cmp.Or(v.fault, "no mirror has it: only its worker has its content")
 		return out, nil
@@ -396,7 +400,7 @@ func (s *inflightHandler) releaseInflight(ctx context.Context, request *controlv
 		return nil, err
 	}
 	id := request.MessageId
-	audited := s.auditMessage(ctx, a, id, s.records.messageChange(ctx, request.Who, "inflight release", id, ""))
+	audited := s.auditMessage(ctx, a, id, s.records.messageChange(ctx, request.Who, commandRelease, id, ""))
 	check := s.records.checkOf(ctx, a, map[string]string{id: request.Version}, nil)
 	ctx, cancel := context.WithTimeout(ctx, ReleaseTimeout+wait)
 	defer cancel()
@@ -425,7 +429,9 @@ func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.D
 	if err != nil {
 		return nil, err
 	}
-	audited := s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, "inflight drop", request.MessageId, request.Reason))
+	entry := s.records.messageChange(ctx, request.Who, commandDropInflight, request.MessageId, request.Reason)
+	audited := s.auditMessage(ctx, a, request.MessageId, withDropEvidence(ctx, a, request.MessageId, entry))
+	supervision := audited.supervision(s.flightCheck(ctx, a, request.Version))
 	// The result matters only for a message that the engine does not have.
 	asking, stop := context.WithTimeout(ctx, lookupTimeout)
 	defer stop()
@@ -434,10 +440,10 @@ func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.D
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	began := time.Now()
-	dropped, err := a.Drop(ctx, request.MessageId, adapter.DropOrder{
+	dropped, err := a.DropSupervised(ctx, request.MessageId, adapter.DropOrder{
 		Force: request.Force, Mirrored: mirrored, Who: Text(request.Who), Why: Text(request.Reason),
-	})
-	audited.end(ctx, request.MessageId, doneWith(dropDetail(dropped)), err)
+	}, supervision)
+	audited.end(ctx, request.MessageId, adapter.DropOutcome(dropped), err)
 	if err != nil {
 		return nil, inflightError(err)
 	}
@@ -445,17 +451,6 @@ func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.D
 	return &controlv1.DropInflightResponse{
 		MessageId: request.MessageId, Dropped: !dropped.Pending, PossibleDuplicate: dropped.PossibleDuplicate, Workflow: Text(dropped.Workflow),
 	}, nil
-}
-
-// dropDetail describes a drop for the audit trail.
-func dropDetail(dropped adapter.Dropped) string {
-	switch {
-	case dropped.Pending:
-		return "a worker still had it, and was ordered to drop it"
-	case dropped.PossibleDuplicate:
-		return "a receiver may have it"
-	}
-	return ""
 }
 
 // FailInflight implements management.Source.
@@ -477,15 +472,16 @@ func (s *inflightHandler) failInflight(ctx context.Context, request *controlv1.F
 }
 
 func (s *inflightHandler) failIn(ctx context.Context, a *adapter.Adapter, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
-	audited := s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, "inflight fail", request.MessageId, request.Reason))
+	audited := s.auditMessage(ctx, a, request.MessageId, s.records.messageChange(ctx, request.Who, commandFail, request.MessageId, request.Reason))
+	supervision := audited.supervision(s.flightCheck(ctx, a, request.Version))
 	s.logCommand(request.Who, "inflight fail "+loggedID(request.MessageId))
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(request.WaitNanos), 10*time.Second))
 	defer cancel()
-	began, reason := time.Now(), "moved to the store by an operator"
+	began, reason := time.Now(), movedReason
 	if request.Reason != "" {
 		reason += ": " + Text(request.Reason)
 	}
-	stored, err := a.Fail(ctx, request.MessageId, reason)
+	stored, err := a.FailSupervised(ctx, request.MessageId, reason, supervision)
 	audited.end(ctx, request.MessageId, doneWith(""), err)
 	if err != nil {
 		return nil, inflightError(err)

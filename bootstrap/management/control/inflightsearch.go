@@ -43,7 +43,7 @@ func (s *inflightHandler) searchInflight(ctx context.Context, request *controlv1
 			return nil, err
 		}
 	}
-	w, ids, members, writers := whereaboutsOf(a), setOf(open.Ids), queues.Select(open.Ids), setOf(open.Writers)
+	w, ids, members, writers := whereaboutsOf(a, s.term()), setOf(open.Ids), queues.Select(open.Ids), setOf(open.Writers)
 	for _, f := range s.activeFlights(ctx, w) {
 		inID := strings.Contains(f.MessageID, request.Text) || logid.IsDigestOf(request.Text, f.MessageID)
 		inOwnID := inID && timeline.InSet(request.KeyWorkflows, f.Workflow)

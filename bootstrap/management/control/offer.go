@@ -69,6 +69,7 @@ func (s offerHandler) adoptFailed(ctx context.Context, request *controlv1.AdoptF
 	case err != nil:
 		return nil, status.Error(codes.Aborted, Text(err.Error()))
 	case !request.FromAllNodes:
+		s.hasAdopted.Store(true)
 		s.log.Warn("a failed message from the disk of another node was adopted", "message-id", m.MessageId, "workflow", m.Workflow)
 	}
 	return &controlv1.AdoptFailedResponse{}, nil

@@ -32,7 +32,7 @@ func QueuesProto(a *adapter.Adapter) (all []*controlv1.QueueStatus) {
 }
 
 // members returns the oldest members of each queue, and counts the others.
-func (v *inflightView) members(a *adapter.Adapter) (listed []*controlv1.InflightMessage, leftOut int) {
+func (v *inflightView) members(a *adapter.Adapter, term cluster.Term) (listed []*controlv1.InflightMessage, leftOut int) {
 	counts := map[string]int{}
 	for i := range v.table.Entries {
 		e := &v.table.Entries[i]
@@ -47,6 +47,7 @@ func (v *inflightView) members(a *adapter.Adapter) (listed []*controlv1.Inflight
 		if m.State = MessageQueued; a != nil {
 			if reason, source := a.Member(e.MessageID); reason != "" {
 				m.Activity, m.Reason = activityWaiting, Text(reason+"; written by "+source)
+				m.Version = flightVersion(term, adapter.Flight{MessageID: e.MessageID})
 			}
 		}
 		listed = append(listed, m)

@@ -76,7 +76,7 @@ func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1
 	}
 	flags := ChoiceFlags(request.Choice)
 	s.logCommand(request.Who, fmt.Sprintf("failed retry%s %s (the first of up to %d)", flags, loggedID(ids[0]), len(ids)))
-	entry := change(request.Who, "failed retry --all"+flags, s.records.subjects(ctx, ids...)...)
+	entry := change(request.Who, commandRetry+" --all"+flags, s.records.subjects(ctx, ids...)...)
 	entry.Continues, _ = strconv.ParseUint(request.ActionId, 16, 64) // without a valid id, the batch gets its own entry
 	audited := s.auditMessages(ctx, entry)
 

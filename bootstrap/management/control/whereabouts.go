@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/history/journey"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
@@ -37,10 +38,11 @@ type whereabouts struct {
 	// heads has the oldest message that each workflow is working on. The members of its queue wait behind that.
 	heads   map[string]adapter.Flight
 	stopped []string
+	term    cluster.Term
 }
 
-func whereaboutsOf(a *adapter.Adapter) *whereabouts {
-	w := &whereabouts{flights: a.Flights(), heads: map[string]adapter.Flight{}, stopped: a.Stopped()}
+func whereaboutsOf(a *adapter.Adapter, term cluster.Term) *whereabouts {
+	w := &whereabouts{flights: a.Flights(), heads: map[string]adapter.Flight{}, stopped: a.Stopped(), term: term}
 	for _, f := range w.flights {
 		if head, has := w.heads[f.Workflow]; isAtStep(f) && (!has || f.Received.Before(head.Received)) {
 			w.heads[f.Workflow] = f
@@ -57,7 +59,7 @@ func isAtStep(f adapter.Flight) bool {
 func (w *whereabouts) ofFlight(f adapter.Flight) *historyv1.Stage {
 	s := &historyv1.Stage{
 		Id: Text(f.MessageID), Workflow: Text(f.Workflow), State: journey.Waiting, UnixNano: unixNano(f.Received), Step: Text(f.At),
-		Error: Text(redact.Shorten(f.Reason, maxListedError)), PossibleDuplicate: f.PossibleDuplicate,
+		Error: Text(redact.Shorten(f.Reason, maxListedError)), PossibleDuplicate: f.PossibleDuplicate, Version: flightVersion(w.term, f),
 	}
 	switch head := w.heads[f.Workflow]; {
 	case f.Activity == adapter.ActivityHeld:
@@ -91,7 +93,7 @@ func (w *whereabouts) isTaken(m *queues.Whereabouts) bool {
 func (w *whereabouts) ofMember(m *queues.Whereabouts) *historyv1.Stage {
 	s := &historyv1.Stage{
 		Id: Text(m.ID()), Queue: Text(m.Queue), Workflow: Text(m.Workflow), State: journey.Waiting, UnixNano: unixNano(m.Arrived),
-		WrittenBy: Text(m.Source), PossibleDuplicate: m.Marked,
+		WrittenBy: Text(m.Source), PossibleDuplicate: m.Marked, Version: flightVersion(w.term, adapter.Flight{MessageID: m.ID()}),
 	}
 	switch {
 	case slices.Contains(w.stopped, m.Workflow):
@@ -118,7 +120,7 @@ func (s *historyHandler) locateMessages(_ context.Context, request *controlv1.Lo
 	if err != nil {
 		return nil, err
 	}
-	w, out := whereaboutsOf(a), &controlv1.LocateMessagesResponse{}
+	w, out := whereaboutsOf(a, s.term()), &controlv1.LocateMessagesResponse{}
 	for id := range setOf(request.Ids) {
 		if f, found := w.flights[id]; found {
 			out.Stages = append(out.Stages, w.ofFlight(f))

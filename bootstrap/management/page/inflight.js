@@ -13,8 +13,11 @@ const pageSize = 50;
 
 const filtersOf = ({ q, channel, workflow, queue, since, from, to }) => ({ q, channel, workflow, queue, since, from, to });
 
+// shownOf is the data of a button, so that its action is refused if the message changes.
+const shownOf = ({ id, version }) => ({ id, version });
+
 // remedy is the action that ends the wait of a message, if there is one. A message behind another with its key continues only after that one.
-const remedy = (m) => (m.queue ? closeGroupButton(m) : m.waitsFor !== 'key' && action('Move to failed …', 'fail', { id: m.id }));
+const remedy = (m) => (m.queue ? closeGroupButton(m) : m.waitsFor !== 'key' && action('Move to failed …', 'fail', shownOf(m)));
 
 function queueField({ cluster, parameters }) {
   const queues = new Set([...(cluster.leader?.queues || []).map((q) => q.name), parameters.queue].filter((queue) => queue));
@@ -34,7 +37,7 @@ function messagesTable({ at }, messages) {
   return table(columns.filter((column) => column), messages.map((m, i) => row(m.id || `withheld-${i}`,
     m.queue ? messageCell(m.writtenBy, '', ownValue(m, messages)) : messageCell(m.id), ...(hasKeys ? [keyChips(m.keys)] : []), placeOf(m),
     count(m.unixNano) > 0 && duration(Math.max(0, at - millis(m.unixNano))), [situation(m), m.possibleDuplicate && badge('warn', 'receiver may have it')],
-    operates(m.workflow) && [action('View', 'look', { id: m.id, path: 'inflight' }), remedy(m), action('Drop …', 'abort', { id: m.id })])));
+    operates(m.workflow) && [action('View', 'look', { id: m.id, path: 'inflight' }), remedy(m), action('Drop …', 'abort', shownOf(m))])));
 }
 
 function pager(parameters, { messages, matched }) {

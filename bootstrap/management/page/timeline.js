@@ -105,8 +105,8 @@ function copyLabel(m, events) {
 function draw(context, { message: m, earlier, events, related, warnings: notes }) {
   const operator = operates(m.workflow);
   const id = m.messageId;
-  const isStuck = m.journey?.stages.some((s) => s.id === id && s.waitsFor === 'retry');
-  const tools = operator && (waitingActions(m) || (isStuck && [action('View', 'look', { id, path: 'inflight' }), action('Move to failed …', 'fail', { id })])
+  const stuck = m.journey?.stages.find((s) => s.id === id && s.waitsFor === 'retry');
+  const tools = operator && (waitingActions(m) || (stuck && [action('View', 'look', { id, path: 'inflight' }), action('Move to failed …', 'fail', { id, version: stuck.version })])
     || (m.hasPayload && [action('View', 'look', { id, path: 'history' }), m.outcome !== 'in-flight' && action(copyLabel(m, events), 'resend', { id })]));
   const splitOff = m.item?.messageIds.length === 1 && related.find((r) => r.messageId === m.item.messageIds[0]);
   const whole = { id: m.parentId, value: m.item?.value || m.keys[0]?.values[0] };
