@@ -54,9 +54,11 @@ measure = UNDERSTUDY_DIST=$(CURDIR)/dist UNDERSTUDY_NETNS=1 UNDERSTUDY_CONNECTOR
 begin-figures = mkdir -p dist && printf 'version: %s\ncores: %s\nrounds: %s\n' $(VERSION) $$(nproc) $(ROUNDS) > dist/figures.txt
 WORKFLOWS ?= 300
 measure-installation = $(call measure,./test/e2e/installation,Installation,1,-timeout=0 -workflows=$(WORKFLOWS))
+measure-jobs = $(call measure,./test/e2e/jobs,.,1,-timeout=0 -count=3)
+JOB_TOOLS := node jq xsltproc xmllint gpg
 .PHONY: figures
 figures: dist servers $(KAFKA) ## as root on an idle machine: measure for about an hour, and write the figures of the manual and the README; ROUNDS=9
-	@[ $$(id -u) -eq 0 ] && hash ip keepalived psql java ssh-keygen || { echo "make figures needs root, iproute2, keepalived, PostgreSQL, Java and OpenSSH"; exit 1; }
+	@[ $$(id -u) -eq 0 ] && hash ip keepalived psql java ssh-keygen $(JOB_TOOLS) || { echo "make figures needs root, iproute2, keepalived, PostgreSQL, Java, OpenSSH, and $(JOB_TOOLS)"; exit 1; }
 	@$(begin-figures)
 	$(call measure,./test/e2e,Everyday,1,-count=3)
 	$(call measure,./test/e2e,CostOfALine,1,-count=3)
@@ -65,12 +67,19 @@ figures: dist servers $(KAFKA) ## as root on an idle machine: measure for about 
 	$(call measure,./test/e2e/connectors,Kafka$$/pool=1,1,-messages=50000)
 	$(call measure,./test/e2e,TakeoverToOutput/^crash(-500-workflows|-100000-failed|-20000-waiting)?$$,1,-takeovers=$(ROUNDS))
 	$(call measure,./test/e2e/netns,$(CRASH_FIGURES),$(ROUNDS))
+	$(measure-jobs)
 	$(measure-installation)
 	@# These mostly wait for timeouts, so they run side by side. The last step reports a missing result.
 	$(call measure,./test/e2e/netns,FloatingAddress/./keepalived,$(ROUNDS)) & \
 	$(call measure,./test/e2e/netns,Engines/etcd/machine|LostMachine/etcd,$(ROUNDS)) & \
 	$(call measure,./test/e2e/netns,LostMachine/(understudy|keepalived),$(ROUNDS)); wait
 	go run ./test/e2e/figures dist/figures.txt docs/reference/performance.md README.md
+
+.PHONY: figures-jobs
+figures-jobs: dist ## on an idle machine with node, jq, xsltproc, xmllint and gpg: only the processor time of services, agents and commands
+	@$(begin-figures)
+	$(measure-jobs)
+	go run ./test/e2e/figures -only jobs dist/figures.txt docs/reference/performance.md
 
 .PHONY: figures-installation
 figures-installation: dist ## on an idle machine with PostgreSQL and sshd: only the table of WORKFLOWS=300 workflows, beside the latest release
