@@ -118,7 +118,7 @@ func same(a, b any) bool {
 const remedy = "for exact values, move the mapping from the Benthos file into the adapter file"
 
 // warn reports a result that is not exact. It names the source of the value, because the value itself may be confidential.
-func warn(call string, source message.Target, effect string) {
+func warn(call string, source fmt.Stringer, effect string) {
 	message.WarnOnce(fmt.Sprintf("%s on %s %s; %s", call, source, effect, remedy))
 }
 

@@ -230,3 +230,25 @@ func TestTimestampKeepsFractions(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+// BenchmarkPrices runs one mapping with the exact operators, and with those of Benthos.
+func BenchmarkPrices(b *testing.B) {
+	const mapping = "root = this.map_each(r -> (r.price * r.quantity * 119).round() / 100)"
+	var rows []any
+	for i := range 1000 {
+		rows = append(rows, map[string]any{"price": json.Number(fmt.Sprint(float64(7*i+100) / 100)), "quantity": json.Number(fmt.Sprint(i%9 + 1))})
+	}
+	run := func(name string, parse func(string) (*bloblang.Executor, error)) {
+		b.Run(name, func(b *testing.B) {
+			parsed, err := parse(mapping)
+			for err == nil && b.Loop() {
+				_, err = parsed.Query(rows)
+			}
+			if err != nil {
+				b.Fatal(err)
+			}
+		})
+	}
+	run("exact", exact.Parse)
+	run("benthos", message.Unreplaced().Parse)
+}

@@ -16,9 +16,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
-// A calculation such as a * b + c runs as
+// A calculation such as a * b + 7 runs as
 //
-//	[(a).understudy_operand(), (b).understudy_operand(), (c).understudy_operand()].operator_result("push push times push plus")
+//	[(a).understudy_operand(), (b).understudy_operand(), (7)].operator_result("push push times push plus")
 //
 // The operands are in the target, where the processor workflow finds the fields that a branch needs. Results inside of a calculation are
 // fractions, so 100 / 3 * 3 is 100.
@@ -75,9 +75,30 @@ func remainder(result, a, b *big.Rat) *big.Rat {
 // operand is a value of Bloblang or a *big.Rat, with its source for errors.
 type operand struct {
 	value  any
-	source message.Target
+	source source
 	// isCell is set for a cell of a row, and joinsCells for the text that + has made of such cells, if all are amounts.
 	isCell, joinsCells bool
+}
+
+// source is the expression that has given an operand. The zero value is a number that is written in the mapping.
+type source struct{ target message.Target }
+
+func (s source) String() string {
+	if s.target.Function == nil {
+		return "number literal"
+	}
+	return s.target.String()
+}
+
+// operandOf returns an element of the target of resultMethod, and whether rewriting can have made it.
+func operandOf(element any) (_ operand, valid bool) {
+	switch element := element.(type) {
+	case operand:
+		return element, true
+	case int64, float64:
+		return operand{value: element}, true
+	}
+	return operand{}, false
 }
 
 // plain returns the value for Bloblang.
@@ -198,7 +219,7 @@ func (p program) run(operands []any, apply func(*operator, operand, operand) (an
 			result, err = o.step(stack[top-1], stack[top], apply)
 			stack, valid = stack[:top-1], err == nil
 		} else if o == nil && len(operands) > 0 {
-			result, valid = operands[0].(operand)
+			result, valid = operandOf(operands[0])
 			operands = operands[1:]
 		}
 		if !valid {
@@ -238,9 +259,11 @@ func isAffected(former, right any, places int64) bool {
 }
 
 func registerOperand() {
-	registerHook(operandMethod, func(value any, source message.Target) (any, error) { return operand{value: value, source: source}, nil })
-	registerHook(cellMethod, func(value any, source message.Target) (any, error) {
-		return operand{value: value, source: source, isCell: true}, nil
+	registerHook(operandMethod, func(value any, target message.Target) (any, error) {
+		return operand{value: value, source: source{target}}, nil
+	})
+	registerHook(cellMethod, func(value any, target message.Target) (any, error) {
+		return operand{value: value, source: source{target}, isCell: true}, nil
 	})
 }
 
@@ -264,7 +287,8 @@ func registerResult(d Dialect) {
 			right, refusal := p.run(operands, (*operator).exact)
 			result, err := p.run(operands, (*operator).former)
 			if err == nil && refusal == nil && isAffected(result.value, right.value, places) {
-				warn("an operator", operands[0].(operand).source, "has rounded or overflowed, unlike plus(), minus(), times() and divided_by()")
+				first, _ := operandOf(operands[0])
+				warn("an operator", first.source, "has rounded or overflowed, unlike plus(), minus(), times() and divided_by()")
 			} else if errors.Is(refusal, errNumbersAsText) || errors.Is(refusal, errDatesAsText) {
 				message.WarnOnce(refusal.Error())
 			}

@@ -70,6 +70,8 @@ var (
 	constant      = regexp.MustCompile(`^[^\pL$@_]*$`)
 	// plainLiteral matches one number or one text.
 	plainLiteral = regexp.MustCompile(`^(?:-?[\d.]+|` + quoted + `)$`)
+	// numberLiteral matches what Benthos certainly makes a literal number of.
+	numberLiteral = regexp.MustCompile(`^\d+(?:\.\d+)?$`)
 	// callOnConstant matches the start of a call that may give a literal if its target and arguments are literals.
 	callOnConstant = regexp.MustCompile(`(?:\.\w+|\benv|\brange)\(`)
 	// replacedLiteral matches the end of a constant that is no literal only because this package has replaced its last call.
@@ -207,16 +209,23 @@ func (e expression) joinWithText() {
 func calculation(left expression, o *operator, right expression) (e expression) {
 	for _, side := range []expression{left, right} {
 		if side.program == nil {
-			method := operandMethod
-			if cell.MatchString(side.text) {
-				method = cellMethod
-			}
-			side.operands, side.program = []string{"(" + side.text + ")." + method + "()"}, []string{push}
+			side.operands, side.program = []string{operandText(side.text)}, []string{push}
 		}
 		e.operands, e.program = append(e.operands, side.operands...), append(e.program, side.program...)
 	}
 	e.program = append(e.program, o.name)
 	return e
+}
+
+// operandText returns an expression as an element of a calculation.
+func operandText(text string) string {
+	switch {
+	case numberLiteral.MatchString(text):
+		return "(" + text + ")"
+	case cell.MatchString(text):
+		return "(" + text + ")." + cellMethod + "()"
+	}
+	return "(" + text + ")." + operandMethod + "()"
 }
 
 // unary reads an operand with its sign, its fields and its methods.

@@ -125,7 +125,7 @@ func (p program) runSmall(operands []any) any {
 		var result small
 		switch top := len(stack) - 1; {
 		case o == nil && len(operands) > 0:
-			next, _ := operands[0].(operand)
+			next, _ := operandOf(operands[0])
 			result, operands = smallOf(next.value), operands[1:]
 		case o == nil || top < 1:
 		case o.holds == nil:

@@ -7,8 +7,11 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
 )
 
 // randomNumber prefers the edges of type small.
@@ -95,7 +98,35 @@ func TestPricesNeedFewAllocations(t *testing.T) {
 		}
 		return testing.AllocsPerRun(100, func() { _, err = parsed.Query(row) })
 	}
-	if got := count("root = (this.price * this.quantity * 119).round() / 100") - count("root = this.price"); got > 35 {
+	if got := count("root = (this.price * this.quantity * 119).round() / 100") - count("root = this.price"); got > 25 {
 		t.Errorf("%v allocations", got)
+	}
+}
+
+// A number in a mapping is an operand without a call.
+func TestLiteralOperandsAreLikeOthers(t *testing.T) {
+	outcomes := func(mapping string) (all []string) {
+		parsed, err := bloblang.Parse(mapping)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, value := range []any{json.Number("19.99"), json.Number("12345678901234567890.5"), int64(0), "7", "x", nil, []any{}} {
+			result, err := parsed.Query(map[string]any{"a": value})
+			all = append(all, fmt.Sprintf("%#v, %v", result, err))
+		}
+		return all
+	}
+	for _, d := range []Dialect{Own, Benthos} {
+		for _, o := range operators {
+			for _, literal := range []string{"0", "119", "0.1", "9007199254740993"} {
+				for _, elements := range []string{"this.a.understudy_operand(), %s", "%s, this.a.understudy_operand()"} {
+					mapping := fmt.Sprintf(`root = [%s].%s%s("push push %s")`, elements, d, resultMethod, o.name)
+					bare, called := fmt.Sprintf(mapping, operandText(literal)), fmt.Sprintf(mapping, "("+literal+").understudy_operand()")
+					if got, want := outcomes(bare), outcomes(called); !slices.Equal(got, want) {
+						t.Errorf("%s:\ngot  %q\nwant %q", bare, got, want)
+					}
+				}
+			}
+		}
 	}
 }
