@@ -3,6 +3,7 @@ package javascript
 import (
 	"errors"
 	"fmt"
+	"math/big"
 	"regexp"
 	"slices"
 	"time"
@@ -28,8 +29,10 @@ type localized func(this, locale, options goja.Value) (any, error)
 // applyLocales replaces the methods that take a locale and options, which goja ignores, by ones that apply them.
 // Where they cannot, they throw or, if warn is not nil, call it and return the result of the built-in method.
 func applyLocales(vm *goja.Runtime, warn func(string)) error {
-	replace := func(class, name string, localeIndex int, compute localized) error {
-		prototype := vm.Get(class).ToObject(vm).Get("prototype").ToObject(vm)
+	// An instance leads to its prototype without creating the constructor, which costs more than a short script.
+	prototypeOf := func(instance any) *goja.Object { return vm.ToValue(instance).ToObject(vm).Prototype() }
+	dates, texts := vm.Get("Date").ToObject(vm).Get("prototype").ToObject(vm), prototypeOf("")
+	replace := func(prototype *goja.Object, name string, localeIndex int, compute localized) error {
 		builtIn, _ := prototype.Get(name).Export().(func(goja.FunctionCall) goja.Value)
 		return prototype.Set(name, func(call goja.FunctionCall) goja.Value {
 			locale, options := call.Argument(localeIndex), call.Argument(localeIndex+1)
@@ -49,15 +52,15 @@ func applyLocales(vm *goja.Runtime, warn func(string)) error {
 		})
 	}
 	return errors.Join(
-		replace("Date", "toLocaleDateString", 0, localDate(func(date, _ string) string { return date })),
-		replace("Date", "toLocaleTimeString", 0, localDate(func(_, clock string) string { return clock })),
-		replace("Date", "toLocaleString", 0, localDate(func(date, clock string) string { return date + ", " + clock })),
-		replace("String", "localeCompare", 1, localText),
-		replace("String", "toLocaleLowerCase", 0, localCase),
-		replace("String", "toLocaleUpperCase", 0, localCase),
-		replace("Number", "toLocaleString", 0, noLocale),
-		replace("BigInt", "toLocaleString", 0, noLocale),
-		replace("Array", "toLocaleString", 0, noLocale))
+		replace(dates, "toLocaleDateString", 0, localDate(func(date, _ string) string { return date })),
+		replace(dates, "toLocaleTimeString", 0, localDate(func(_, clock string) string { return clock })),
+		replace(dates, "toLocaleString", 0, localDate(func(date, clock string) string { return date + ", " + clock })),
+		replace(texts, "localeCompare", 1, localText),
+		replace(texts, "toLocaleLowerCase", 0, localCase),
+		replace(texts, "toLocaleUpperCase", 0, localCase),
+		replace(prototypeOf(0), "toLocaleString", 0, noLocale),
+		replace(prototypeOf(new(big.Int)), "toLocaleString", 0, noLocale),
+		replace(prototypeOf(vm.NewArray()), "toLocaleString", 0, noLocale))
 }
 
 func localDate(choose func(date, clock string) string) localized {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"runtime"
@@ -27,6 +28,8 @@ const (
 	maxStack = 64 << 20
 	// maxIdleHeap is the heap above which a worker is replaced after a script, to return the memory.
 	maxIdleHeap = 64 << 20
+	// ballastSize lets garbage accumulate. Otherwise the small heap of a worker is collected after every few dozen scripts.
+	ballastSize = 12 << 20
 	// fixedFields is the number of fields of a request before its metadata.
 	fixedFields = 4
 )
@@ -35,24 +38,24 @@ const (
 // metadata with its value.
 type request struct {
 	limits
-	Interlok bool
+	Interlok bool `json:",omitzero"`
 	Strict   bool
-	LogLevel slog.Level
-	Index    int
+	LogLevel slog.Level `json:",omitzero"`
+	Index    int        `json:",omitzero"`
 }
 
 // reply is the first field of a frame from a worker, in JSON. The text for the log, or the content if it has changed, follows.
 type reply struct {
 	// Next is child.More for a line of the log.
 	Next     child.Next
-	LogLevel slog.Level
+	LogLevel slog.Level `json:",omitzero"`
 	// Ignored is the warning about the first locale that was not applied.
-	Ignored string
-	Failure string
+	Ignored string `json:",omitzero"`
+	Failure string `json:",omitzero"`
 	// Thrown is set if the script has written the text of Failure.
-	Thrown bool
+	Thrown bool `json:",omitzero"`
 	// Metadata has the changes; nil removes a key.
-	Metadata map[string]*string
+	Metadata map[string]*string `json:",omitempty"`
 }
 
 // init takes over the process if it was started as a worker. So every binary that has the service, including a test, can be its own worker.
@@ -65,7 +68,7 @@ func init() {
 	}
 	runtime.GOMAXPROCS(2) // the script, and what watches it
 	debug.SetMaxStack(maxStack)
-	go (&worker{requests: bufio.NewReader(os.Stdin), replies: bufio.NewWriter(os.Stdout), scripts: scripts{}}).serve()
+	go newWorker(os.Stdin, os.Stdout).serve()
 	select {}
 }
 
@@ -74,6 +77,8 @@ func init() {
 type worker struct {
 	scripts  scripts
 	requests *bufio.Reader
+	// ballast is never touched, so it takes no physical memory.
+	ballast []byte
 
 	mu      sync.Mutex
 	replies *bufio.Writer
@@ -81,6 +86,10 @@ type worker struct {
 	current *execution
 	// armed is set while the timer for inspect runs.
 	armed bool
+}
+
+func newWorker(requests io.Reader, replies io.Writer) *worker {
+	return &worker{requests: bufio.NewReader(requests), replies: bufio.NewWriter(replies), scripts: scripts{}, ballast: make([]byte, ballastSize)}
 }
 
 // execution is one run of a script.
