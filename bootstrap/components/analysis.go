@@ -50,6 +50,8 @@ type analyzer struct {
 	learned map[fingerprint]bool
 	// linted has the fingerprint of each configuration in which lint has found no error.
 	linted sync.Map
+	// settings has the *stepSettings of each *steptree.Step that is the root of a tree.
+	settings sync.Map
 	// specimens has the specimen of each *steptree.Step that was asked for.
 	specimens sync.Map
 	// conducts has the ports.Conduct of each *steptree.Step that was asked for.
@@ -153,7 +155,7 @@ func (a *analyzer) learnedSoFar() map[fingerprint]bool {
 // more than the text: the queries of the setting changes may read files, and a plugin may have been replaced.
 func (a *analyzer) adoptTrees(other *analyzer, specs iter.Seq[ports.Spec]) {
 	sameType := func(x, y component.Definition) bool { return x.Spec.Kind == y.Spec.Kind && x.Spec.Name == y.Spec.Name }
-	if other.secrets != a.secrets || !slices.EqualFunc(other.types.external, a.types.external, sameType) {
+	if !a.secrets.Includes(other.secrets) || !slices.EqualFunc(other.types.external, a.types.external, sameType) {
 		return
 	}
 	other.mu.Lock()
@@ -161,8 +163,12 @@ func (a *analyzer) adoptTrees(other *analyzer, specs iter.Seq[ports.Spec]) {
 	maps.Copy(a.learned, other.learned)
 	for spec := range specs {
 		t, found := other.trees[treeKey(spec)]
-		if found && len(t.faults) == 0 && spec.Changes == nil && !a.hasExternal(t.Step) {
-			a.addTreeLocked(treeKey(spec), t.Step, nil)
+		if !found || len(t.faults) > 0 || spec.Changes != nil || a.hasExternal(t.Step) {
+			continue
+		}
+		a.addTreeLocked(treeKey(spec), t.Step, nil)
+		if settings, has := other.settings.Load(t.Step); has {
+			a.settings.Store(t.Step, settings)
 		}
 	}
 }
@@ -384,12 +390,19 @@ func (a *analyzer) declaredTraits(s *steptree.Step) ports.Traits {
 
 // optionFiles returns the digests of the files that options of the type file name.
 func (a *analyzer) optionFiles(config *component.Config) (digests string) {
+	for _, name := range optionFileNames(config) {
+		digests += a.files.content(name, 1)
+	}
+	return digests
+}
+
+func optionFileNames(config *component.Config) (names []string) {
 	config.Walk(func(_ string, option component.Option, owner *component.Config) {
-		if option.Type == component.TypeFile {
-			digests += a.files.content(owner.String(option.Name), 1)
+		if option.Type == component.TypeFile && owner.String(option.Name) != "" {
+			names = append(names, owner.String(option.Name))
 		}
 	})
-	return digests
+	return names
 }
 
 func (a *analyzer) benthosTraits(s *steptree.Step) ports.Traits {

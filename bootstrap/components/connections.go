@@ -2,6 +2,8 @@ package components
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -48,7 +50,7 @@ func (f *Factory) ConnectionTests(spec ports.Spec) []ConnectionTest {
 }
 
 func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
-	add := func(path, name string, instance func() (*bridge.Instance, error)) {
+	add := func(path, name string, instance func() (component.Component, error)) {
 		local, tested := a.declared(s).Local, instance
 		if local {
 			tested = keepInstance(instance)
@@ -57,13 +59,13 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 		tests = append(tests, ConnectionTest{Kind: s.Kind, Path: path, Type: name, Local: local, Run: func(ctx context.Context) error {
 			made, err := tested()
 			if err == nil {
-				caveats, err = testServer(ctx, made.Component)
+				caveats, err = testServer(ctx, made)
 			}
 			return a.secrets.Error(err)
 		}, Caveats: func() []string { return caveats }, Write: func(ctx context.Context) (notes []string, err error) {
 			made, err := instance()
 			if err == nil {
-				notes, err = component.TestWrite(ctx, made.Component)
+				notes, err = component.TestWrite(ctx, made)
 			}
 			return notes, a.secrets.Error(err)
 		}})
@@ -73,7 +75,7 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 	case s.Routes:
 		inside = s.Branches
 	case s.Definition != nil:
-		add(s.Path, s.Type, func() (*bridge.Instance, error) { return a.standalone(s, s.Node) })
+		add(s.Path, s.Type, func() (component.Component, error) { return a.withoutExpressions(s) })
 	case s.Kind != profiler.KindConsumer:
 		of, _ := a.types.nativeType(ports.Spec{Kind: s.Kind, Type: typeHTTP})
 		clients := benthos.OptionsOf(of.Spec.Name, s.Node)
@@ -82,7 +84,7 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 			if len(clients) > 1 {
 				path += "#" + strconv.Itoa(i+1)
 			}
-			add(path, typeHTTP, func() (*bridge.Instance, error) { return of.Parse(options, a.env(s)) })
+			add(path, typeHTTP, func() (component.Component, error) { return componentOf(of.Parse(options, a.env(s))) })
 		}
 		inside = s.Registered()
 	}
@@ -90,9 +92,9 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 		tests = append(tests, a.connectionTests(inner)...)
 	}
 	if len(tests) == 0 {
-		add(s.Path, s.Type, func() (*bridge.Instance, error) {
+		add(s.Path, s.Type, func() (component.Component, error) {
 			if of, is := a.types.nativeType(s.Spec); is && s.Kind == profiler.KindProducer && s.Type == "file" {
-				return of.Parse(s.Options, a.env(s))
+				return componentOf(of.Parse(s.Options, a.env(s)))
 			}
 			return nil, component.ErrNoConnectionTest
 		})
@@ -100,10 +102,23 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 	return tests
 }
 
+// withoutExpressions builds a step with a Definition for a test. A test evaluates no expressions, and compiling them costs most of a build.
+func (a *analyzer) withoutExpressions(s *steptree.Step) (component.Component, error) {
+	built, err := s.Definition.BuildParsed(a.options(s), a.env(s))
+	return built, errors.Join(optionFaults(a.source(s.File), fmt.Sprintf("%s %s", s.Kind, s.Type), err, s.Node.Line)...)
+}
+
+func componentOf(instance *bridge.Instance, err error) (component.Component, error) {
+	if err != nil {
+		return nil, err
+	}
+	return instance.Component, nil
+}
+
 // keepInstance calls build until it has succeeded once.
-func keepInstance(build func() (*bridge.Instance, error)) func() (*bridge.Instance, error) {
-	var kept *bridge.Instance
-	return func() (*bridge.Instance, error) {
+func keepInstance(build func() (component.Component, error)) func() (component.Component, error) {
+	var kept component.Component
+	return func() (component.Component, error) {
 		if kept != nil {
 			return kept, nil
 		}

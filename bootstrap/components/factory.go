@@ -86,8 +86,8 @@ type Options struct {
 	Specs iter.Seq[ports.Spec]
 	// Known are the Findings of an earlier factory, or nil. What they have about an unchanged workflow is not analysed again.
 	Known *Findings
-	// Checked is the factory of a dry run with the same Specs and variables, or nil. It may be closed. Its steps are not parsed again, but
-	// the files that they name are read again.
+	// Checked is another factory with the same Specs and variables, or nil. It may be closed. Its steps are not parsed again, but the files
+	// that they name are read again. Its secrets are hidden too.
 	Checked *Factory
 	// Answers is set for a replay. Its clients of HTTP and SQL then make only the calls that the Book allows.
 	Answers *answers.Book
@@ -131,6 +131,9 @@ func New(options Options) (*Factory, error) {
 		options.LookupEnv = os.LookupEnv
 	}
 	f := &Factory{options: options, types: &registry{native: withoutBenthosPlugins(nativeTypes(options.Memory))}, secrets: secrets.New()}
+	if options.Checked != nil && options.After == nil {
+		f.secrets = options.Checked.secrets.Extension()
+	}
 	f.clients = &httpclient.Shared{TokenDir: options.TokenDir, Values: options.Values, Hide: f.secrets.Error}
 	f.clients.HideSessions(&f.secrets.Secrets)
 	before := &analyzer{servers: &servers{mux: cmp.Or(options.Mux, &httpserver.Mux{}), process: &component.Scope{}}}

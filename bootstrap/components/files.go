@@ -85,13 +85,26 @@ type fileDigests struct {
 	digests map[string]string // by name; guarded by mu
 }
 
+// namedFiles are the files that a node names.
+type namedFiles struct {
+	names []string
+	// incomplete is set if the node also reads files whose names are computed.
+	incomplete bool
+}
+
+func filesIn(node *yaml.Node) namedFiles {
+	return namedFiles{names: fileNames(node), incomplete: hasUnknownFiles(node)}
+}
+
 // contents returns a fingerprint of the files that a node names.
-func (f *fileDigests) contents(node *yaml.Node) string {
+func (f *fileDigests) contents(node *yaml.Node) string { return f.digestsOf(filesIn(node)) }
+
+func (f *fileDigests) digestsOf(files namedFiles) string {
 	var all strings.Builder
-	for _, name := range fileNames(node) {
+	for _, name := range files.names {
 		all.WriteString(f.content(name, maxDepth))
 	}
-	if hasUnknownFiles(node) {
+	if files.incomplete {
 		all.WriteString(unknownFiles)
 	}
 	return all.String()

@@ -11,6 +11,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 )
 
 // fingerprint is a digest of everything that the analysis of a workflow reads: its settings, its variables and files, the on-errors above it
@@ -76,20 +77,40 @@ func (a *analyzer) fingerprint(common fingerprint, specs ...[]ports.Spec) (_ fin
 		if len(t.faults) > 0 || a.hasExternal(t.Step) {
 			return fingerprint{}, false
 		}
-		for s := range t.All {
-			if s.Definition != nil {
-				text.add(a.optionFiles(a.options(s)))
-			}
+		settings := a.settingsOf(spec, t.Step)
+		text = fmt.Appendln(append(text, settings.digest[:]...), spec.Marked)
+		for _, name := range settings.optionFiles {
+			text.add(a.files.content(name, 1))
 		}
-		text.add(spec.Path, spec.Type, spec.File)
-		text.addFiles(a.files.contents(t.Node))
-		text = fmt.Appendln(text, spec.Kind, spec.Repeats, spec.NeedsID, spec.Marked, spec.Errors, spec.Accepted, spec.AllNodes, spec.Previous != nil,
-			spec.Later != nil)
-		text.addNode(spec.Node)
-		text.addNode(t.Node)
+		text.addFiles(a.files.digestsOf(settings.files))
 		a.addWorkflowSettings(&text, spec)
 	}
 	return sha256.Sum256(text), true
+}
+
+// stepSettings is the part of a fingerprint that a component has without reading its files.
+type stepSettings struct {
+	digest fingerprint
+	// optionFiles are the values of the options of the type file.
+	optionFiles []string
+	files       namedFiles
+}
+
+// settingsOf derives the settings once for each tree.
+func (a *analyzer) settingsOf(spec ports.Spec, root *steptree.Step) *stepSettings {
+	if known, found := a.settings.Load(root); found {
+		settings, _ := known.(*stepSettings)
+		return settings
+	}
+	flags := fmt.Sprintln(spec.Kind, spec.Repeats, spec.NeedsID, spec.Errors, spec.Accepted, spec.AllNodes, spec.Previous != nil, spec.Later != nil)
+	settings := &stepSettings{digest: fingerprintOf([]string{spec.Path, spec.Type, spec.File, flags}, spec.Node, root.Node), files: filesIn(root.Node)}
+	for s := range root.All {
+		if s.Definition != nil {
+			settings.optionFiles = append(settings.optionFiles, optionFileNames(a.options(s))...)
+		}
+	}
+	a.settings.Store(root, settings)
+	return settings
 }
 
 // addWorkflowSettings adds the expressions that a consumer has from its workflow.

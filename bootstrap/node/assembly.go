@@ -50,15 +50,24 @@ func (s *assembly) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.L
 // findings returns those about the adapter file in use; nil before its check.
 func (s *assembly) findings() *components.Findings {
 	if current := s.sources.Load(); current != nil {
-		return current.findings
+		return current.factory.Findings()
 	}
 	return nil
+}
+
+// probeFactory makes a factory for the tests and needs of the adapter file in use. It shares no connections with the workflows.
+func (s *assembly) probeFactory(cfg *spec.Config) (*components.Factory, error) {
+	known := knowledge{findings: s.findings()}
+	if current := s.sources.Load(); current != nil && current.config == cfg {
+		known.checked = current.factory
+	}
+	return s.factoryKnowing(known, cfg, slog.New(slog.DiscardHandler), nil, nil)
 }
 
 // knowledge is what a new factory need not find out again. Both fields may be nil.
 type knowledge struct {
 	findings *components.Findings
-	// checked is the factory of a dry run of the same *spec.Config.
+	// checked is another factory of the same *spec.Config.
 	checked *components.Factory
 }
 

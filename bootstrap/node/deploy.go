@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -185,7 +184,7 @@ func (t *deployTarget) rehearse(ctx context.Context, next *candidate, checked *c
 
 // plan returns the needs of the release in use. Errors in its resources must not block a deployment.
 func (t *deployTarget) plan(ctx context.Context, cfg *spec.Config) (*needPlan, error) {
-	factory, _ := t.engine.assembly.factory(cfg, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	factory, _ := t.engine.assembly.probeFactory(cfg) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	return t.engine.rehearsal.plan(cfg, factory), factory.Close(ctx)
 }
 

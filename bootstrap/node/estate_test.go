@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -195,6 +196,50 @@ func TestDeploymentParsesEachStepOnce(t *testing.T) {
 		if trees > workflows*steps+1 || traits > steps+1 {
 			t.Errorf("version %d has parsed %d steps and derived the traits of %d, want at most %d and %d", version, trees, traits, workflows*steps+1, steps+1)
 		}
+	}
+}
+
+func TestProbesRepeatNoAnalysis(t *testing.T) {
+	s, err := configure(t.Context(), newEstate(t, 10).options(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trees, builds := s.work.Trees.Load(), s.work.Builds.Load()
+	factory, err := s.probeFactory(s.adapter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer factory.Close(t.Context())
+	tested := 0
+	for _, c := range connectionsOf(s.adapter, factory, "") {
+		if c.local && c.run(t.Context()) == nil {
+			tested++
+		}
+	}
+	const folders = 11
+	if trees, builds = s.work.Trees.Load()-trees, s.work.Builds.Load()-builds; trees+builds > 0 || tested != folders {
+		t.Errorf("the tests of %d folders have parsed %d steps and compiled %d, want %d folders and neither", tested, trees, builds, folders)
+	}
+}
+
+func TestProbesHideTheSecretsOfAdoptedSteps(t *testing.T) {
+	const secret = "s3cr3t-of-the-shop"
+	e := newEstate(t, 0)
+	e.write("config/adapter.yaml", fmt.Sprintf(`adapter: {id: a, channels: [{workflows: [{consumer: {fs: {directory: '%s'}},
+  producer: {http: {url: 'http://shop:%s@127.0.0.1:%d/'}}}]}]}`, filepath.Join(e.dir, secret), secret, e.port))
+	e.mkdir(secret)
+	s, err := configure(t.Context(), e.options(), false)
+	if err := errors.Join(err, os.Remove(filepath.Join(e.dir, secret))); err != nil {
+		t.Fatal(err)
+	}
+	factory, err := s.probeFactory(s.adapter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer factory.Close(t.Context())
+	err = connectionsOf(s.adapter, factory, "")[0].run(t.Context())
+	if err == nil || strings.Contains(err.Error(), secret) || !strings.Contains(err.Error(), e.dir) {
+		t.Errorf("want an error about the folder, with its name hidden; got %v", err)
 	}
 }
 

@@ -115,7 +115,7 @@ func (r *runner) rehearse(cfg *spec.Config, factory *components.Factory, connect
 // probeConnections sets the probes for one version of the adapter file. release is called when they have been replaced.
 func (r *runner) probeConnections(ctx context.Context, cfg *spec.Config, failures *testFailures) (release func()) {
 	// One factory serves all tests, so that a refused login is not repeated by each component that uses it.
-	factory, err := r.assembly.factory(cfg, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	factory, err := r.assembly.probeFactory(cfg) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err != nil {
 		r.log.Warn("the connection tests may be incomplete", "error", err)
 	}

@@ -20,8 +20,9 @@ import (
 
 // sources is what the node warns about in the consumers of one adapter file.
 type sources struct {
-	// findings let later factories skip the workflows that have not changed.
-	findings *components.Findings
+	config *spec.Config
+	// factory may be closed. Later factories take over its analysis of the workflows that have not changed.
+	factory *components.Factory
 	// schedules has an entry for each workflow, which is nil if its consumer works continuously.
 	schedules map[string]component.Schedule
 	// addresses are those that the consumers listen on.
@@ -44,7 +45,7 @@ func (s *assembly) surveySources(cfg *spec.Config, factory *components.Factory) 
 		factory.Needs(s.ownPart(cfg).Specs) // the probes and the next deployment take them from the findings
 	}
 	s.sources.Store(&sources{
-		findings: factory.Findings(), clashes: s.clashesOf(cfg, factory),
+		config: cfg, factory: factory, clashes: s.clashesOf(cfg, factory),
 		addresses: factory.Addresses(s.ownPart(cfg).Specs), workMap: mapOf(cfg, factory),
 		schedules: schedulesOf(cfg, factory), volatile: warning.VolatileMirror.Each(volatile), inboxes: factory.Inboxes(s.ownPart(cfg).Specs),
 	})

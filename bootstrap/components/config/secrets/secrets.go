@@ -20,6 +20,8 @@ type Secrets struct {
 	redact.Secrets
 	credentials redact.Secrets
 	readsFiles  atomic.Bool
+	// base is nil unless Extension has made the set.
+	base *Secrets
 }
 
 // readsFile matches a mapping that reads a file, or imports another mapping that may do so.
@@ -27,6 +29,16 @@ var readsFile = regexp.MustCompile(`\bfile(?:_rel)?\(|\b(?:from|import) +"`)
 
 // New returns Secrets that include those of the files which mappings read at run time.
 func New() *Secrets { return &Secrets{Secrets: redact.Secrets{Also: &privatefile.Secrets}} }
+
+// Extension returns a set that hides all of s, and whose additions do not change s.
+func (s *Secrets) Extension() *Secrets {
+	extension := &Secrets{Secrets: redact.Secrets{Also: &s.Secrets}, credentials: redact.Secrets{Also: &s.credentials}, base: s}
+	extension.readsFiles.Store(s.readsFiles.Load())
+	return extension
+}
+
+// Includes reports whether s is other, or an extension of it.
+func (s *Secrets) Includes(other *Secrets) bool { return s == other || s.base == other }
 
 // Any reports whether there is a secret, or a mapping may read one later.
 func (s *Secrets) Any() bool { return s.readsFiles.Load() || s.Secrets.Any() }
