@@ -126,12 +126,12 @@ func (t *deployTarget) stageUpload(text []byte) (*release.Loaded, error) {
 	return next, t.releases.store.Put(next.Release)
 }
 
-func (t *deployTarget) Check(ctx context.Context, digest string) (*controlv1.ReloadResponse, error) {
+func (t *deployTarget) Check(ctx context.Context, digest, omitDiffFrom string) (*controlv1.ReloadResponse, error) {
 	t.engine.changing.Lock()
 	defer t.engine.changing.Unlock()
 	t.checked.swap(nil)
 	loaded, err := t.releases.load(digest)
-	next := &candidate{Loaded: loaded}
+	next := &candidate{Loaded: loaded, omitsDiff: omitDiffFrom == t.engine.Config().Digest}
 	checked, err := t.engine.changeTo(ctx, next, errors.Join(err, t.engine.checkMixedCluster(loaded)), nil)
 	if err != nil {
 		return checked, err

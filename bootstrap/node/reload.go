@@ -95,6 +95,8 @@ type candidate struct {
 	proven bool
 	// deployed is set if the nodes have checked the release together, so that this node has only to run it.
 	deployed bool
+	// omitsDiff is set if another node makes the diff of a dry run.
+	omitsDiff bool
 }
 
 // change checks a release, and activates it unless record is nil. invalid is the error that came with next. The caller holds changing.
@@ -132,7 +134,7 @@ func (e *engine) changeTo(ctx context.Context, c *candidate, invalid error, reco
 	}
 	if record == nil {
 		e.warnOfUnbuilt(out, cfg)
-		if err := e.forecast(ctx, next, cfg, fresh, out); err != nil {
+		if err := e.forecast(ctx, c, cfg, fresh, out); err != nil {
 			return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+next.Explain(errors.Join(err, fresh.Close(ctx))))
 		}
 		c.checked, c.buildable = fresh, cfg
@@ -229,7 +231,7 @@ func (e *engine) switchTo(ctx context.Context, cfg *spec.Config, fresh *componen
 }
 
 // forecast adds the results of a dry run to out. cfg and fresh are those of admit. The caller holds changing.
-func (e *engine) forecast(ctx context.Context, next *release.Loaded, cfg *spec.Config, fresh *components.Factory, out *controlv1.ReloadResponse) error {
+func (e *engine) forecast(ctx context.Context, c *candidate, cfg *spec.Config, fresh *components.Factory, out *controlv1.ReloadResponse) error {
 	if w := e.workload; w != nil {
 		setChange(out, w.Compare(cfg, fresh))
 		lines, err := w.Forecast(ctx, cfg, fresh)
@@ -240,7 +242,10 @@ func (e *engine) forecast(ctx context.Context, next *release.Loaded, cfg *spec.C
 			out.Forecast = append(out.Forecast, control.Text(line))
 		}
 	}
-	for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(e.setup.releases.running, next))) {
+	if c.omitsDiff {
+		return nil
+	}
+	for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(e.setup.releases.running, c.Loaded))) {
 		out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
 	}
 	return nil

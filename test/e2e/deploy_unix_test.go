@@ -102,6 +102,10 @@ func TestDeploy(t *testing.T) {
 	expectCommand(t, author, true, `+root = "draft"`, "deploy", "--dry-run")
 	writeConfig(t, author, "order.blobl", `root = "second"`)
 	expectCommand(t, author, true, `+root = "second"`, "deploy", "--dry-run")
+	// Only the author makes the diff, and the result of each node has it.
+	if report, err := author.Command(within(t), "deploy", "--dry-run", "-o", "json"); err != nil || strings.Count(report, `+root = \"second\"`) != len(c.Nodes) {
+		t.Errorf("want the diff for each node; got %s, %v", report, err)
+	}
 	stamps("first")
 	expectCommand(t, author, true, "changed: orders", "deploy")
 	expectCommand(t, master, true, "nothing was changed", "reload") // its own files are older

@@ -31,8 +31,8 @@ type Releases interface {
 	SetAsideFiles() error
 	// Stage puts the release that a request deploys into the store.
 	Stage(request *controlv1.DeployRequest) (*Staged, error)
-	// Check is a dry run of a release in the store.
-	Check(ctx context.Context, digest string) (*controlv1.ReloadResponse, error)
+	// Check is a dry run of a release in the store. Its result has no diff if the release in use has the digest omitDiffFrom.
+	Check(ctx context.Context, digest, omitDiffFrom string) (*controlv1.ReloadResponse, error)
 	// Replay compares a release in the store with the one in use, on recorded messages. It changes nothing.
 	Replay(ctx context.Context, job *controlv1.ReplayJob, progress func(workflow string, done, total int)) (*controlv1.ReplayReport, error)
 	// Activate changes to a release in the store, unless the node has a later record. The response is nil if there was nothing to do.
@@ -325,7 +325,11 @@ func (s *deployHandler) roll(ctx context.Context, request *controlv1.DeployReque
 		err      error
 	}
 	checks := replicated.Each(live, func(id string) (a answer) { // a check changes nothing, so all nodes make it at once
-		a.response, a.err = s.send(ctx, id, &controlv1.ExchangeReleaseRequest{Check: out.Digest, From: live}, ReloadCheckTimeout+timeout)
+		check := &controlv1.ExchangeReleaseRequest{Check: out.Digest, From: live}
+		if id != s.nodeID { // see useDiffOf
+			check.OmitDiffFrom = s.engine.Config().Digest
+		}
+		a.response, a.err = s.send(ctx, id, check, ReloadCheckTimeout+timeout)
 		return a
 	})
 	for {
@@ -426,7 +430,7 @@ func (s *deployHandler) exchangeRelease(ctx context.Context, request *controlv1.
 		out.Release, err = s.encoded(request.Fetch)
 	case request.Check != "":
 		if err = s.FetchRelease(ctx, request.Check, request.From); err == nil {
-			out.Reload, err = s.releases.Check(ctx, request.Check)
+			out.Reload, err = s.releases.Check(ctx, request.Check, request.OmitDiffFrom)
 		}
 	case request.Replay != nil:
 		out.Replay, err = s.replays.serve(ctx, s.releases, request.Replay)

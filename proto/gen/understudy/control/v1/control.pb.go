@@ -6832,8 +6832,10 @@ type ExchangeReleaseRequest struct {
 	// Makes activate conditional: the node keeps a deployment that has followed this record.
 	Base *ReleaseRecord `protobuf:"bytes,5,opt,name=base,proto3" json:"base,omitempty"`
 	// A deployment that is about to be activated. base is then the record with which the node has answered its check.
-	Claim         *ReleaseRecord `protobuf:"bytes,6,opt,name=claim,proto3" json:"claim,omitempty"`
-	Replay        *ReplayJob     `protobuf:"bytes,130,opt,name=replay,proto3" json:"replay,omitempty"`
+	Claim *ReleaseRecord `protobuf:"bytes,6,opt,name=claim,proto3" json:"claim,omitempty"`
+	// With check: the digest of the release that the deploying node uses. A node that uses it too returns no diff, which would be the same.
+	OmitDiffFrom  string     `protobuf:"bytes,7,opt,name=omit_diff_from,json=omitDiffFrom,proto3" json:"omit_diff_from,omitempty"`
+	Replay        *ReplayJob `protobuf:"bytes,130,opt,name=replay,proto3" json:"replay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6908,6 +6910,13 @@ func (x *ExchangeReleaseRequest) GetClaim() *ReleaseRecord {
 		return x.Claim
 	}
 	return nil
+}
+
+func (x *ExchangeReleaseRequest) GetOmitDiffFrom() string {
+	if x != nil {
+		return x.OmitDiffFrom
+	}
+	return ""
 }
 
 func (x *ExchangeReleaseRequest) GetReplay() *ReplayJob {
@@ -11241,14 +11250,15 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0fsince_unix_nano\x18\x02 \x01(\x03R\rsinceUnixNano\x12\x16\n" +
 	"\x06origin\x18\x03 \x01(\tR\x06origin\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x18\n" +
-	"\ainclude\x18\x05 \x03(\tR\ainclude\"\xcb\x02\n" +
+	"\ainclude\x18\x05 \x03(\tR\ainclude\"\xf1\x02\n" +
 	"\x16ExchangeReleaseRequest\x12\x14\n" +
 	"\x05fetch\x18\x01 \x01(\tR\x05fetch\x12\x14\n" +
 	"\x05check\x18\x02 \x01(\tR\x05check\x12@\n" +
 	"\bactivate\x18\x03 \x01(\v2$.understudy.control.v1.ReleaseRecordR\bactivate\x12\x12\n" +
 	"\x04from\x18\x04 \x03(\tR\x04from\x128\n" +
 	"\x04base\x18\x05 \x01(\v2$.understudy.control.v1.ReleaseRecordR\x04base\x12:\n" +
-	"\x05claim\x18\x06 \x01(\v2$.understudy.control.v1.ReleaseRecordR\x05claim\x129\n" +
+	"\x05claim\x18\x06 \x01(\v2$.understudy.control.v1.ReleaseRecordR\x05claim\x12$\n" +
+	"\x0eomit_diff_from\x18\a \x01(\tR\fomitDiffFrom\x129\n" +
 	"\x06replay\x18\x82\x01 \x01(\v2 .understudy.control.v1.ReplayJobR\x06replay\"\xbe\x02\n" +
 	"\x17ExchangeReleaseResponse\x12<\n" +
 	"\x06record\x18\x01 \x01(\v2$.understudy.control.v1.ReleaseRecordR\x06record\x12\x14\n" +
