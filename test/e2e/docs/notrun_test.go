@@ -43,6 +43,7 @@ var notRun = []excuse{
 	{`interchange "4711"`, "an error", "bootstrap/components/formats/edi/edi_test.go", "but the number of segments is"},
 	{"message shop/in/payments", "it needs a partly delivered message", "test/e2e/retryplan_test.go", "func TestRetryFlags("},
 	{"max_queued_messages", "a configuration of Mosquitto", "test/e2e/connectors/mqtt_test.go", "max_queued_messages"},
+	{`level=WARN msg="a message failed`, "a line of the log", "internal/logid/logid_test.go", "func TestIDsWithValuesAreDigested("},
 	{"flowchart LR", "a picture", "", ""},
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "stats.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/role/supervisor/config_test.go", "func TestFit("},
