@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,9 @@ var knownCause = regexp.MustCompile(`(?:dial tcp|listen tcp|listen udp) (?:\d{1,
 	`\b[45]\d\d (?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Unprocessable Entity|Too Many Requests|Internal Server Error|` +
 	`Bad Gateway|Service Unavailable|Gateway Timeout)`)
 
+// answeredStatus matches the status of a server that words it differently, or sends only the number.
+var answeredStatus = regexp.MustCompile(`the (?:receiver|server|token endpoint) answers [45]\d\d\b`)
+
 // maxCauses is how many known causes Cause names.
 const maxCauses = 3
 
@@ -25,7 +29,7 @@ func Cause(text string) string {
 			causes = append(causes, cause)
 		}
 	}
-	return strings.Join(causes, ": ")
+	return cmp.Or(strings.Join(causes, ": "), answeredStatus.FindString(text))
 }
 
 // namedField matches how mappings, tables and HL7 name the field that an error is about.

@@ -110,3 +110,17 @@ func TestCauseIsNamedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAStatusIsACauseWhateverItsPhrase(t *testing.T) {
+	for given, want := range map[string]string{
+		`POST /a: the receiver answers 422 Unprocessable Entity: "Doe"`:  "422 Unprocessable Entity",
+		`POST /a: the receiver answers 422 Unprocessable Content: "Doe"`: "the receiver answers 422",
+		`POST /a: the receiver answers 503 : "Doe"`:                      "the receiver answers 503",
+		`GET /a: the server answers 415 Doe is unknown`:                  "the server answers 415",
+		`the receiver answers 4711`:                                      "",
+	} {
+		if got := redact.Cause(given); got != want || redact.Cause(got) != want {
+			t.Errorf("%s: got %q, want %q", given, got, want)
+		}
+	}
+}
