@@ -1,7 +1,9 @@
 package logid
 
 import (
+	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 )
 
@@ -13,19 +15,14 @@ func Attr(attr slog.Attr) slog.Attr {
 	if !slices.Contains(keys, attr.Key) {
 		return attr
 	}
-	switch ids := attr.Value.Any().(type) {
-	case []string:
-		return slog.Any(attr.Key, ofAll(ids))
-	case []any: // from the log of a plugin
-		return slog.Any(attr.Key, ofAll(ids))
+	// A list may have a named type, and one from the log of a plugin is a []any.
+	list := reflect.ValueOf(attr.Value.Any())
+	if list.Kind() != reflect.Slice {
+		return slog.String(attr.Key, Of(attr.Value.String()))
 	}
-	return slog.String(attr.Key, Of(attr.Value.String()))
-}
-
-func ofAll[T any](ids []T) []string {
-	shown := make([]string, len(ids))
-	for i, id := range ids {
-		shown[i] = Of(slog.AnyValue(id).String())
+	shown := make([]string, list.Len())
+	for i := range shown {
+		shown[i] = Of(fmt.Sprint(list.Index(i)))
 	}
-	return shown
+	return slog.Any(attr.Key, shown)
 }
