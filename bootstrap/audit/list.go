@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/logid"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 )
 
@@ -52,9 +53,9 @@ func mentions(change *auditv1.Entry, text string) bool {
 		slices.ContainsFunc(change.Messages, func(m *auditv1.Subject) bool { return isNamed(m, text) })
 }
 
-// isNamed reports whether a text is the id or a business key of a message.
+// isNamed reports whether a text is the id, its digest or a business key of a message.
 func isNamed(m *auditv1.Subject, text string) bool {
-	return m.MessageId == text || slices.ContainsFunc(m.Keys, func(key string) bool {
+	return m.MessageId == text || logid.IsDigestOf(text, m.MessageId) || slices.ContainsFunc(m.Keys, func(key string) bool {
 		_, value, _ := strings.Cut(key, "=")
 		return key == text || value == text
 	})

@@ -67,15 +67,20 @@ func eachMessage(cmd *cobra.Command, ids []string, each time.Duration, do func(i
 	return errors.Join(errs...)
 }
 
-// printRows prints names and values; a value that is empty is left out. The id of a message is followed by its digest, if the log has that.
+// printRows prints names and values; a value that is empty is left out. The id of a message, which is a shownID, is followed by its digest
+// if the log has that.
 func printRows(w io.Writer, rows [][2]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		if row[1] != "" {
 			fmt.Fprintf(t, "%s:\t%s\n", row[0], row[1])
 		}
-		if row[0] == "message" && logid.Of(row[1]) != row[1] {
-			fmt.Fprintf(t, "logged as:\t%s\n", logid.Of(row[1]))
+		if row[0] != "message" {
+			continue
+		}
+		unquoted, _ := unquoteID(row[1])
+		if id := ports.UnescapeID(unquoted); logid.Of(id) != id {
+			fmt.Fprintf(t, "logged as:\t%s\n", shownID(logid.Of(id)))
 		}
 	}
 	return t.Flush()

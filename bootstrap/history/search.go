@@ -144,6 +144,9 @@ func (s *search) chooseTerms() {
 		}
 	}
 	switch idTerm, isDigest := logid.Hash(q.Text); {
+	case slices.ContainsFunc(q.Ids, logid.IsDigest):
+		s.terms = digestTerms(q.Ids)
+		s.mayMatch = func(r *historyv1.Record) bool { return timeline.HasID(q.Ids, r.MessageId) }
 	case len(q.Ids) > 0:
 		var ids map[string]bool
 		ids, s.terms = idTerms(q.Ids)
@@ -188,6 +191,18 @@ func idTerms(ids []string) (set map[string]bool, terms []store.Term) {
 	}
 	slices.Sort(terms)
 	return set, terms
+}
+
+// digestTerms returns the terms of a list that has both ids and digests.
+func digestTerms(list []string) []store.Term {
+	_, terms := idTerms(list)
+	for _, text := range list {
+		if term, isDigest := logid.Hash(text); isDigest {
+			terms = append(terms, term)
+		}
+	}
+	slices.Sort(terms)
+	return terms
 }
 
 // run returns the matches, and a cursor if there may be more. When ctx ends it returns those that it has.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/logid"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
@@ -15,7 +16,7 @@ func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*
 	case q.Workflow != "" && q.Workflow != s.Workflow,
 		!InSet(q.Workflows, s.Workflow),
 		q.File != "" && q.File != s.File,
-		len(q.Ids) > 0 && !slices.Contains(q.Ids, s.MessageId),
+		len(q.Ids) > 0 && !HasID(q.Ids, s.MessageId),
 		q.ParentId != "" && q.ParentId != s.ParentId && q.ParentId != s.OriginalId && !slices.Contains(Sources(events), q.ParentId),
 		q.Text != "" && !PatternOf(q).Finds(s.MessageId, s.File, s.Keys):
 		return false
@@ -32,6 +33,11 @@ func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*
 		return q.Outcome == s.Item.Outcome
 	}
 	return q.Outcome == "" || q.Outcome == s.Outcome || q.Outcome == s.Item.GetOutcome()
+}
+
+// HasID reports whether a list has an id or its digest.
+func HasID(list []string, id string) bool {
+	return slices.Contains(list, id) || slices.ContainsFunc(list, func(text string) bool { return logid.IsDigestOf(text, id) })
 }
 
 // InSet reports whether a set allows a workflow. A nil set allows all.

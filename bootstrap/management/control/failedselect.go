@@ -70,8 +70,13 @@ func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequ
 
 // mentions reports whether the id, the source or the error of a message contains a text, which is in lower case.
 func mentions(m *adapter.FailedMessage, text string) bool {
-	return logid.IsDigestOf(text, m.MessageID) ||
+	return hasDigest(m.MessageID, text) ||
 		timeline.Contains(m.MessageID, text) || timeline.Contains(m.Source, text) || timeline.Contains(m.Cause(), text)
+}
+
+// hasDigest reports whether a text is the digest of a message, or of the one that it is a part or an amendment of. So a digest finds what its id finds.
+func hasDigest(id, text string) bool {
+	return logid.IsDigest(text) && strings.HasPrefix(logid.Of(id), text)
 }
 
 // pageEnd is the first message after a page. Unlike an offset, it stays valid while messages come and go.

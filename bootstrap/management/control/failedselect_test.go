@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/logid"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -90,6 +91,19 @@ func TestOrderNumberDoesNotMatchRandomIDs(t *testing.T) {
 	for match, want := range map[string]string{"4711": "shop@4711", hash[:8]: hash, uuid: "shop@" + uuid} {
 		if _, ids := selected(t, all, &controlv1.ListFailedRequest{Match: match}); !slices.Equal(ids, []string{want}) {
 			t.Errorf("%s selects %v, want %s", match, ids, want)
+		}
+	}
+}
+
+func TestADigestFindsThePartsOfItsMessage(t *testing.T) {
+	const whole, part, other = "shop@4711", "shop@4711!2.3", "shop@4712"
+	var all []adapter.FailedMessage
+	for _, id := range []string{whole, part, other} {
+		all = append(all, adapter.FailedMessage{Failed: &ports.Failed{MessageID: id}})
+	}
+	for match, want := range map[string][]string{logid.Of(whole): {whole, part}, logid.Of(part): {part}, "digest:": nil} {
+		if _, ids := selected(t, all, &controlv1.ListFailedRequest{Match: match}); !slices.Equal(ids, want) {
+			t.Errorf("%s selects %v, want %v", match, ids, want)
 		}
 	}
 }

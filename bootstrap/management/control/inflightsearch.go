@@ -15,7 +15,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/internal/logid"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -45,7 +44,7 @@ func (s *inflightHandler) searchInflight(ctx context.Context, request *controlv1
 	}
 	w, ids, members, writers := whereaboutsOf(a, s.term()), setOf(open.Ids), queues.Select(open.Ids), setOf(open.Writers)
 	for _, f := range s.activeFlights(ctx, w) {
-		inID := strings.Contains(f.MessageID, request.Text) || logid.IsDigestOf(request.Text, f.MessageID)
+		inID := strings.Contains(f.MessageID, request.Text) || hasDigest(f.MessageID, request.Text)
 		inOwnID := inID && timeline.InSet(request.KeyWorkflows, f.Workflow)
 		hasText := request.Text == "" || ids[f.MessageID] || inOwnID
 		if hasText && page.takes(f.Workflow, queues.NameOf(f.MessageID), f.Received) {
