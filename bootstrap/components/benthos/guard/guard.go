@@ -21,6 +21,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/internal/charset"
@@ -228,7 +229,7 @@ func (g *Guard) run(ctx context.Context, p Processor, given service.MessageBatch
 			if g.metadataOnly && aligned && before[i] != nil {
 				m.SetBytes(before[i])
 			}
-			message.RestoreMethodNames(m)
+			builtins.RestoreMethodNames(m)
 			explain(m, earlier)
 			reason := message.CheckPart(m)
 			if reason == nil && g.sharesConstants && m.HasStructured() && !m.HasBytes() {
@@ -288,7 +289,7 @@ func (g *Guard) escalate(m *service.Message) *service.Message {
 	return g.fail(m, reason)
 }
 
-func init() { message.ConvertFunction("error_source_path", Hide) }
+func init() { builtins.ConvertFunction("error_source_path", Hide) }
 
 // contentError marks a refusal as one that a retry cannot help, also if the component sends the part to a server.
 func contentError(reason error) error { return &component.ContentError{Err: reason} }

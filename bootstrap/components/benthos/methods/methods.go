@@ -6,7 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // method is the definition of a Bloblang method.
@@ -23,10 +23,10 @@ func init() {
 			for _, param := range m.params {
 				spec = spec.Param(param)
 			}
-			message.AddNamingMethod(name, spec, m.build)
+			builtins.AddNamingMethod(name, spec, m.build)
 		}
 	}
-	message.AddFunction("calculate", bloblang.NewPluginSpec().Variadic(), newCalculate)
+	builtins.AddFunction("calculate", bloblang.NewPluginSpec().Variadic(), newCalculate)
 }
 
 func params(definitions ...bloblang.ParamDefinition) []bloblang.ParamDefinition { return definitions }

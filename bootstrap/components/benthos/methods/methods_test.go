@@ -8,7 +8,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	_ "github.com/understudy-ha/understudy/bootstrap/components/benthos/methods"
-	_ "github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	_ "github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // expect compares the JSON of each query's result exactly, or its error with the text after "error: ".

@@ -15,8 +15,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/catalog"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // Function is a function or a method.
@@ -86,7 +86,7 @@ func All() ([]Function, error) {
 		return nil, fmt.Errorf("notes.yaml: %w", err)
 	}
 	present := describe(bloblang.GlobalEnvironment())
-	for key, original := range describe(message.Unreplaced()) {
+	for key, original := range describe(builtins.Unreplaced()) {
 		if f := present[key]; f != nil {
 			f.inherit(original)
 		}

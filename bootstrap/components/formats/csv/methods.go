@@ -10,7 +10,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // init registers the methods in the global Bloblang environment, because interpolations with ${! } use no other.
@@ -32,8 +32,8 @@ func init() {
 		Param(flag("escape_formulas").Default(false)).
 		Param(flag("ignore_other_keys").Default(false)).
 		Param(text("absent_columns").Default(absentEmpty))
-	message.ReplaceMethod("parse_csv", parse, newParseMethod)
-	message.AddMethod("format_csv", format, newFormatMethod)
+	builtins.ReplaceMethod("parse_csv", parse, newParseMethod)
+	builtins.AddMethod("format_csv", format, newFormatMethod)
 }
 
 // admitMaps refuses rows whose maps would need more than four times the limit for a result. Short rows need over 100 times their size.

@@ -11,13 +11,14 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/hl7/er7"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // init adds the method to the global Bloblang environment, the only one that interpolations use.
 func init() {
 	spec := bloblang.NewPluginSpec().Param(bloblang.NewStringParam("address")).Param(bloblang.NewStringParam("charset").Default(""))
-	message.AddMethod("hl7", spec, newMethod)
+	builtins.AddMethod("hl7", spec, newMethod)
 }
 
 func newMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {

@@ -5,13 +5,13 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/internal/privatefile"
 )
 
 // init uses the global Bloblang environment, the only one that interpolations use.
 func init() {
-	message.ReplaceMethod("json_schema", bloblang.NewPluginSpec().Param(bloblang.NewStringParam("schema")), newMethod)
+	builtins.ReplaceMethod("json_schema", bloblang.NewPluginSpec().Param(bloblang.NewStringParam("schema")), newMethod)
 }
 
 func newMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/charset"
@@ -36,7 +37,7 @@ func init() {
 		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
 		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
 	} {
-		message.AddMethod(name, method.spec, method.make)
+		builtins.AddMethod(name, method.spec, method.make)
 	}
 	// These replace the methods of Redpanda Connect, which a program may import. A Benthos file keeps its sorted elements.
 	parse := spec().Param(bloblang.NewBoolParam("cast").Default(false)).Param(bloblang.NewAnyParam("lists").Default([]any{}))
@@ -52,7 +53,7 @@ func registerWithPart(name string, spec *bloblang.PluginSpec, construct func(*bl
 	bloblang.MustRegisterAdvancedMethod(name, spec, func(args *bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
 		method, err := construct(args)
 		return func(ctx *bloblang.ExecContext, function *bloblang.ExecFunction) (any, error) {
-			return message.Target{Context: ctx, Function: function}.Call(func(value any) (any, error) { return method(message.PartOf(ctx), value) })
+			return builtins.Target{Context: ctx, Function: function}.Call(func(value any) (any, error) { return method(builtins.PartOf(ctx), value) })
 		}, err
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/expression"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -129,7 +129,7 @@ func parseTemplate(text string, option component.Option) (*service.InterpolatedS
 	}
 	text = exact.Own.Template(text)
 	if option.Address {
-		text = message.AsAddress(text)
+		text = builtins.AsAddress(text)
 	}
 	return service.NewInterpolatedString(text)
 }

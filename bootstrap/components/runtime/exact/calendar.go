@@ -12,7 +12,7 @@ import (
 	"github.com/rickb777/period"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/calendar"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // This file has the results for dates and durations.
@@ -58,7 +58,7 @@ func roundTime(target any, arguments []any) (any, error) {
 }
 
 // requireFixedLength refuses the durations whose length Benthos would estimate, or that would overflow.
-func requireFixedLength(value any, _ message.Target) (any, error) {
+func requireFixedLength(value any, _ builtins.Target) (any, error) {
 	text, _ := textOf(value)
 	if math.Abs(secondsIn(text)) >= time.Duration(math.MaxInt64).Seconds() {
 		return nil, errors.New("the duration is longer than 292 years; use ts_add_iso8601() instead")
@@ -88,7 +88,7 @@ func compareTimes(a, b operand) (order int, isTime bool, err error) {
 }
 
 // requireTime prepares the target of a method of timestamps.
-func requireTime(value any, source message.Target) (any, error) {
+func requireTime(value any, source builtins.Target) (any, error) {
 	t, err := timeOf(value)
 	if _, isText := textOf(value); isText && err != nil {
 		return nil, fmt.Errorf(`%s is not a timestamp such as 2026-03-31T08:30:00Z; parse it first, a date with ts_strptime("%%F")`, source)
@@ -124,6 +124,6 @@ func hasForeignPattern(name, arguments string) bool {
 	return false
 }
 
-func refusePattern(any, message.Target) (any, error) {
+func refusePattern(any, builtins.Target) (any, error) {
 	return nil, errors.New(`the date pattern is of the wrong kind; write ts_format("2006-01-02"), ts_strftime("%Y-%m-%d") or ts_format_pattern("yyyy-MM-dd")`)
 }

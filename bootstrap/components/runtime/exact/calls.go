@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 var (
@@ -34,7 +34,7 @@ func unitsOf(mapping string) units {
 
 // takesOperand reports whether a method is one of ours whose first argument must be a decimal number.
 func takesOperand(name string) bool {
-	return slices.Contains([]string{"plus", "minus", "times", "divided_by"}, name) && message.IsAdded(name)
+	return slices.Contains([]string{"plus", "minus", "times", "divided_by"}, name) && builtins.IsAdded(name)
 }
 
 // checkOfOperand returns the method that checks that argument.
@@ -69,7 +69,7 @@ func (d Dialect) methodCall(target, name string, arguments expression, u units) 
 	case hasForeignPattern(name, arguments.source):
 		name = secondsMethod + "()." + patternMethod + "()." + name
 	case (name == "ts_strptime" || name == "ts_parse") && isField(target):
-		name = message.OfField + name
+		name = builtins.OfField + name
 	case takesSeconds.MatchString(name):
 		name = secondsMethod + "()." + name
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -180,9 +181,9 @@ func registerElements() {
 }
 
 func (u *elementUse) run(ctx *bloblang.ExecContext, function *bloblang.ExecFunction) (any, error) {
-	source := message.Target{Context: ctx, Function: function}
+	source := builtins.Target{Context: ctx, Function: function}
 	value, err := source.Value()
-	if err == nil && u.misreads(value) && (u.inDocument || hasElement(message.OutlineIn(message.PartOf(ctx)), u.name)) {
+	if err == nil && u.misreads(value) && (u.inDocument || hasElement(message.OutlineIn(builtins.PartOf(ctx)), u.name)) {
 		if _, isObject := value.(map[string]any); isObject {
 			return requireList(value, source)
 		}
@@ -199,7 +200,7 @@ func (u *elementUse) run(ctx *bloblang.ExecContext, function *bloblang.ExecFunct
 }
 
 // checkType refuses what the use would refuse. The error of that would name elementsMethod, and not the field.
-func (u *elementUse) checkType(value any, source message.Target) (err error) {
+func (u *elementUse) checkType(value any, source builtins.Target) (err error) {
 	_, isObject := value.(map[string]any)
 	_, isList := value.([]any)
 	switch {

@@ -13,6 +13,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	_ "github.com/understudy-ha/understudy/bootstrap/components/benthos/methods"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
@@ -250,5 +251,5 @@ func BenchmarkPrices(b *testing.B) {
 		})
 	}
 	run("exact", exact.Parse)
-	run("benthos", message.Unreplaced().Parse)
+	run("benthos", builtins.Unreplaced().Parse)
 }

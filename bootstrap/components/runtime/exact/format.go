@@ -11,7 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // format fails where package fmt would write its complaint into the text, as in %!d(float64=3.5).
@@ -21,7 +21,7 @@ func format(target any, arguments []any) (any, error) {
 	if !isText || strings.Contains(verbs, "%T") {
 		return nil, errUnaffected
 	}
-	if err := budget.CheckSize(message.FormatSize(layout, arguments)); err != nil {
+	if err := budget.CheckSize(builtins.FormatSize(layout, arguments)); err != nil {
 		return nil, err
 	}
 	var failure error

@@ -7,10 +7,10 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
-func registerGroupBy() { message.AddQueryMethod("group_by", groupBy) }
+func registerGroupBy() { builtins.AddQueryMethod("group_by", groupBy) }
 
 // groupBy returns an object that has, for each key, the elements with that key in their order.
 func groupBy(elements []any, query func(element any) (any, error)) (any, error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -33,10 +34,10 @@ const (
 	digitsFunction = "understudy_digits"
 )
 
-func registerHook(name string, hook func(value any, source message.Target) (any, error)) {
+func registerHook(name string, hook func(value any, source builtins.Target) (any, error)) {
 	bloblang.MustRegisterAdvancedMethod(name, bloblang.NewPluginSpec(), func(*bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
 		return func(ctx *bloblang.ExecContext, function *bloblang.ExecFunction) (any, error) {
-			source := message.Target{Context: ctx, Function: function}
+			source := builtins.Target{Context: ctx, Function: function}
 			value, err := source.Value()
 			if err != nil {
 				return nil, err
@@ -61,21 +62,21 @@ func registerHooks() {
 	bloblang.MustRegisterAdvancedFunction(digitsFunction, bloblang.NewPluginSpec().Param(bloblang.NewStringParam("path")), newDigits)
 }
 
-func plainNumber(value any, _ message.Target) (any, error) {
+func plainNumber(value any, _ builtins.Target) (any, error) {
 	if plain, err := withoutExponent(value); err == nil {
 		return plain, nil
 	}
 	return value, nil
 }
 
-func requireWhole(value any, _ message.Target) (any, error) {
+func requireWhole(value any, _ builtins.Target) (any, error) {
 	if n, err := fractionOf(value); err == nil && !n.IsInt() {
 		return nil, errors.New("a position or count has decimal places; call floor() or round() first")
 	}
 	return value, nil
 }
 
-func requireDecimal(value any, source message.Target) (any, error) {
+func requireDecimal(value any, source builtins.Target) (any, error) {
 	if isNumber(value) {
 		return value, nil
 	}
@@ -83,14 +84,14 @@ func requireDecimal(value any, source message.Target) (any, error) {
 	return value, source.Blame(err)
 }
 
-func requireDivisor(value any, source message.Target) (any, error) {
+func requireDivisor(value any, source builtins.Target) (any, error) {
 	if n, err := message.Decimal(value); err == nil && n.IsZero() {
 		return nil, source.Blame(errors.New("division by zero"))
 	}
 	return requireDecimal(value, source)
 }
 
-func requireList(value any, source message.Target) (any, error) {
+func requireList(value any, source builtins.Target) (any, error) {
 	object, isObject := value.(map[string]any)
 	if !isObject {
 		list, err := bloblang.ArrayMethod(func([]any) (any, error) { return value, nil })(value)
@@ -106,7 +107,7 @@ func newDigits(args *bloblang.ParsedParams) (bloblang.AdvancedFunction, error) {
 	path := args.AsSlice()[0]
 	field, err := originals.Parse(fmt.Sprintf("root = json().get(%q)", path))
 	return func(ctx *bloblang.ExecContext) (any, error) {
-		value, err := message.Execute(*field, ctx)
+		value, err := builtins.Execute(*field, ctx)
 		number, is := value.(json.Number)
 		if !is {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -112,7 +113,7 @@ func (r revision) register(d Dialect, name string) {
 			}
 		}
 		return func(ctx *bloblang.ExecContext, function *bloblang.ExecFunction) (any, error) {
-			result, err := r.call(d, former, message.Target{Context: ctx, Function: function}, arguments)
+			result, err := r.call(d, former, builtins.Target{Context: ctx, Function: function}, arguments)
 			if err != nil && r.recovers && arguments[0] != nil {
 				result, err = arguments[0], nil
 			}
@@ -121,7 +122,7 @@ func (r revision) register(d Dialect, name string) {
 	})
 }
 
-func (r revision) call(d Dialect, former method, target message.Target, arguments []any) (any, error) {
+func (r revision) call(d Dialect, former method, target builtins.Target, arguments []any) (any, error) {
 	given := arguments
 	if r.recovers || r.original == "slice" && arguments[1] == nil { // the original refuses null for an optional argument
 		given = arguments[:len(arguments)-1]
@@ -155,7 +156,7 @@ func originalMethod(name string) method {
 			}
 			call, _ = calls.LoadOrStore(len(arguments), mustParse("root = this.index(0)."+name+"("+strings.Join(list, ", ")+")"))
 		}
-		return message.QueryValue(call.(*bloblang.Executor), append([]any{target}, arguments...))
+		return builtins.QueryValue(call.(*bloblang.Executor), append([]any{target}, arguments...))
 	}
 }
 
@@ -196,7 +197,7 @@ func registerRange(d Dialect) {
 	spec := bloblang.NewPluginSpec().Param(number("start")).Param(number("stop")).Param(number("step").Default(1))
 	bloblang.MustRegisterFunctionV2(string(d)+"range", spec, func(args *bloblang.ParsedParams) (bloblang.Function, error) {
 		arguments := args.AsSlice()
-		result, err := message.QueryValue(original(), arguments)
+		result, err := builtins.QueryValue(original(), arguments)
 		numbers, _ := result.([]any)
 		last := arguments[0].(int64) + int64(len(numbers))*arguments[2].(int64)
 		return func() (any, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -81,7 +82,7 @@ type operand struct {
 }
 
 // source is the expression that has given an operand. The zero value is a number that is written in the mapping.
-type source struct{ target message.Target }
+type source struct{ target builtins.Target }
 
 func (s source) String() string {
 	if s.target.Function == nil {
@@ -168,7 +169,7 @@ func (o *operator) misreads(s, t string) bool {
 }
 
 func (o *operator) former(a, b operand) (any, error) {
-	result, err := message.QueryValue(o.original(), []any{a.plain(), b.plain()})
+	result, err := builtins.QueryValue(o.original(), []any{a.plain(), b.plain()})
 	if err != nil {
 		return nil, errors.New(strings.NewReplacer("field `this.0`", a.source.String(), "field `this.1`", b.source.String()).Replace(err.Error()))
 	}
@@ -259,10 +260,10 @@ func isAffected(former, right any, places int64) bool {
 }
 
 func registerOperand() {
-	registerHook(operandMethod, func(value any, target message.Target) (any, error) {
+	registerHook(operandMethod, func(value any, target builtins.Target) (any, error) {
 		return operand{value: value, source: source{target}}, nil
 	})
-	registerHook(cellMethod, func(value any, target message.Target) (any, error) {
+	registerHook(cellMethod, func(value any, target builtins.Target) (any, error) {
 		return operand{value: value, source: source{target}, isCell: true}, nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -197,7 +198,7 @@ func registerColumns() {
 		arguments := args.AsSlice()
 		name, optional, scope := arguments[0].(string), arguments[1].(bool), arguments[2].(string)
 		return func(ctx *bloblang.ExecContext, function *bloblang.ExecFunction) (any, error) {
-			return message.Target{Context: ctx, Function: function}.Call(func(value any) (any, error) {
+			return builtins.Target{Context: ctx, Function: function}.Call(func(value any) (any, error) {
 				row, isObject := value.(map[string]any)
 				if _, found := row[name]; found || !isObject {
 					return value, nil
@@ -205,7 +206,7 @@ func registerColumns() {
 				if scope == scopeAll {
 					return withColumn(row, name, optional)
 				}
-				if isRow, lenient := inScope(message.PartOf(ctx), scope, name); isRow {
+				if isRow, lenient := inScope(builtins.PartOf(ctx), scope, name); isRow {
 					return withColumn(row, name, optional || lenient)
 				}
 				return value, nil

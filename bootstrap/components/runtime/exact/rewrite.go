@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -26,7 +27,7 @@ var settled = regexp.MustCompile(`^\s*(@\w+|(meta|metadata|env)\("[^"]+"\)|(cont
 // Template is Mapping for the interpolations in a text, and can be repeated. They also fail for a value that JSON cannot hold, where
 // Benthos would write NaN, or null in place of a whole object.
 func (d Dialect) Template(text string) string {
-	calls := "." + message.CheckedMethod + "()"
+	calls := "." + builtins.CheckedMethod + "()"
 	if strings.Contains(text, calls) {
 		return text
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // This file finds the texts whose characters have another order than the numbers or dates that they stand for.
@@ -116,7 +116,7 @@ const sortCellsMethod = "understudy_sort_by"
 
 func registerSortCells() {
 	atMost := findOperator("<=")
-	message.RegisterSortBy(sortCellsMethod, func(lower, higher string) error {
+	builtins.RegisterSortBy(sortCellsMethod, func(lower, higher string) error {
 		switch {
 		case atMost.ordersDiffer(lower, higher):
 			return errKeysAsText

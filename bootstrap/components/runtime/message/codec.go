@@ -174,7 +174,7 @@ func unmarshalJSON(data []byte) (any, error) {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("more than one JSON value")
 	}
-	return mapNumbers(value, plainNumber), nil
+	return MapNumbers(value, plainNumber), nil
 }
 
 // plainNumber returns a number as an int64 or a float64 if that is written in the same way, else unchanged.

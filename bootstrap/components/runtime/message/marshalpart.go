@@ -74,7 +74,7 @@ func marshalMetadata(buffer []byte, message *service.Message) (data []byte, type
 		metaLists.Put(list)
 	}()
 	err = message.MetaWalkMut(func(key string, value any) error {
-		if err := checkContainer(value); err != nil {
+		if err := CheckContainer(value); err != nil {
 			return err
 		}
 		typed = typed || hasTypedValue(value)

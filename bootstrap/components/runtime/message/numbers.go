@@ -49,10 +49,11 @@ func significant(number string) string {
 
 // ParseJSON parses exactly one JSON document. A number becomes a float64 if floats is set and that loses nothing, else a json.Number.
 func ParseJSON(content []byte, floats bool) (any, error) {
-	return RepeatedKeys{}.parseJSON(content, floats)
+	return RepeatedKeys{}.ParseJSON(content, floats)
 }
 
-func (k RepeatedKeys) parseJSON(content []byte, floats bool) (any, error) {
+// ParseJSON is the function of that name with this rule.
+func (k RepeatedKeys) ParseJSON(content []byte, floats bool) (any, error) {
 	text, err := charset.JSON(content)
 	if err != nil {
 		return nil, err
@@ -75,7 +76,7 @@ func (k RepeatedKeys) parseJSON(content []byte, floats bool) (any, error) {
 	if !floats {
 		return value, nil
 	}
-	return mapNumbers(value, func(number json.Number) any {
+	return MapNumbers(value, func(number json.Number) any {
 		// A long integer can be written the same as its float, and still differ from it: int64() would show that.
 		if f, exact := ExactFloat(string(number)); exact && (math.Abs(f) <= 1<<53 || strings.ContainsAny(string(number), ".eE")) {
 			return f
@@ -84,18 +85,18 @@ func (k RepeatedKeys) parseJSON(content []byte, floats bool) (any, error) {
 	}), nil
 }
 
-// mapNumbers replaces each json.Number in a value, in place.
-func mapNumbers(value any, by func(json.Number) any) any {
+// MapNumbers replaces each json.Number in a value, in place.
+func MapNumbers(value any, by func(json.Number) any) any {
 	switch value := value.(type) {
 	case json.Number:
 		return by(value)
 	case map[string]any:
 		for key, inner := range value {
-			value[key] = mapNumbers(inner, by)
+			value[key] = MapNumbers(inner, by)
 		}
 	case []any:
 		for i, inner := range value {
-			value[i] = mapNumbers(inner, by)
+			value[i] = MapNumbers(inner, by)
 		}
 	}
 	return value

@@ -112,3 +112,12 @@ func (b *Batch) Digest(i int) ports.Digest {
 	content, _ := m.AsBytes() // Benthos never returns an error
 	return ports.DigestOfContent(content)
 }
+
+// FailureDetails returns the error, with its values, because of which a part is in an on-error or in a later branch of a fallback.
+func FailureDetails(part context.Context) (text string, failed bool) {
+	if failure, isDiverted := part.Value(divertedKey{}).(diverted); isDiverted {
+		return failure.details, true
+	}
+	text, failed = part.Value(fallbackKey{}).(string)
+	return text, failed
+}

@@ -206,3 +206,12 @@ func MakeHoldable(m *service.Message) {
 		m.MetaSetMut(key, value)
 	}
 }
+
+// CheckContainer checks the values that Bloblang turns into text as JSON.
+func CheckContainer(value any) error {
+	switch value.(type) {
+	case map[string]any, []any, map[any]any:
+		return CheckValue(value)
+	}
+	return nil
+}

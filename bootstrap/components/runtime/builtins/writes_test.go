@@ -1,4 +1,4 @@
-package message_test
+package builtins_test
 
 import (
 	"encoding/json"
@@ -11,7 +11,7 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 // What WritesInside says of Bloblang, for all that it documents: with the replacements of merge, assign and squash in methods.go, nothing
@@ -45,7 +45,7 @@ func TestWhatBloblangWritesTo(t *testing.T) {
 		}
 	}
 	bloblang.GlobalEnvironment().WalkFunctions(func(name string, v *bloblang.FunctionView) { try(name, v.TemplateData().Examples) })
-	message.BenthosMethods.WalkMethods(func(name string, v *bloblang.MethodView) {
+	builtins.BenthosMethods.WalkMethods(func(name string, v *bloblang.MethodView) {
 		data := v.TemplateData()
 		try(name, data.Examples)
 		for _, category := range data.Categories {

@@ -1,4 +1,4 @@
-package message
+package builtins
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // addressMethod returns its target, unless that is missing. Its argument is the text of the expression.
@@ -18,11 +20,11 @@ var addedCalls = regexp.MustCompile(`\.understudy_\w+\((?:"[^"]*", \w+)?\)`)
 
 // AsAddress returns a template whose expressions fail instead of writing a missing value as "null".
 func AsAddress(template string) string {
-	for _, at := range slices.Backward(Interpolations(template)) {
+	for _, at := range slices.Backward(message.Interpolations(template)) {
 		inside := template[at.Start:at.End]
 		shown := strings.TrimSpace(addedCalls.ReplaceAllString(inside, ""))
 		call := "." + addressMethod + "(" + strconv.Quote(shown) + ")"
-		if checked := "(" + strings.ReplaceAll(inside, ".string()", call+".string()") + ")" + call; IsExpression(checked) {
+		if checked := "(" + strings.ReplaceAll(inside, ".string()", call+".string()") + ")" + call; message.IsExpression(checked) {
 			template = template[:at.Start] + checked + template[at.End:]
 		}
 	}

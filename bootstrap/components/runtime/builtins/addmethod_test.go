@@ -1,11 +1,11 @@
-package message_test
+package builtins_test
 
 import (
 	"testing"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/builtins"
 )
 
 func TestAUsersEarlierMethodAndFunctionStay(t *testing.T) {
@@ -22,8 +22,8 @@ func TestAUsersEarlierMethodAndFunctionStay(t *testing.T) {
 	bloblang.MustRegisterMethodV2("taken", bloblang.NewPluginSpec(), method("user"))
 	bloblang.MustRegisterFunctionV2("taken", bloblang.NewPluginSpec(), function("user"))
 	for _, name := range []string{"taken", "free"} {
-		message.AddMethod(name, bloblang.NewPluginSpec(), method("built-in"))
-		message.AddFunction(name, bloblang.NewPluginSpec(), function("built-in"))
+		builtins.AddMethod(name, bloblang.NewPluginSpec(), method("built-in"))
+		builtins.AddFunction(name, bloblang.NewPluginSpec(), function("built-in"))
 	}
 	mapping, err := bloblang.Parse(`root = [this.taken(), taken(), this.free(), free()].join(" ")`)
 	if err != nil {

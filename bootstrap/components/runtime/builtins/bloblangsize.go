@@ -1,4 +1,4 @@
-package message
+package builtins
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/compression"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // init replaces the methods of Bloblang whose result can be far larger than their target. The replacements compute the size first, and
@@ -218,7 +219,7 @@ func FormatSize(format string, arguments []any) int64 {
 	}
 	var largest int64
 	for _, argument := range arguments {
-		argumentSize := SizeOf(argument)
+		argumentSize := message.SizeOf(argument)
 		size, largest = size+argumentSize, max(largest, argumentSize)
 	}
 	return size + indexes*largest
@@ -291,7 +292,7 @@ func checkExplode(arguments []any) (func(any) error, error) {
 		if err := budget.CheckParsed(copies * (memoryOf(target) - memoryOf(exploded))); err != nil {
 			return err
 		}
-		return budget.CheckSize(copies * (SizeOf(target) - SizeOf(exploded)))
+		return budget.CheckSize(copies * (message.SizeOf(target) - message.SizeOf(exploded)))
 	}, nil
 }
 

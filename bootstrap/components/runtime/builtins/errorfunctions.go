@@ -1,10 +1,11 @@
-package message
+package builtins
 
 import (
 	"errors"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -43,9 +44,5 @@ func errorDetails(part innerPart) (text string, failed bool) {
 	if err := part.ErrorGet(); err != nil {
 		return err.Error(), true
 	}
-	if failure, isDiverted := part.GetContext().Value(divertedKey{}).(diverted); isDiverted {
-		return failure.details, true
-	}
-	text, failed = part.GetContext().Value(fallbackKey{}).(string)
-	return text, failed
+	return message.FailureDetails(part.GetContext())
 }

@@ -1,4 +1,4 @@
-package message
+package builtins
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/charset"
 )
 
@@ -41,8 +42,10 @@ func init() {
 		ReplaceMethod(name, spec(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return method, nil })
 	}
 	must(0, bloblang.RegisterMethodV2(CheckedMethod, spec().Static(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return checked, nil }))
-	for name, keys := range map[string]RepeatedKeys{"parse_json": {}, "benthos_parse_json": {LastWins: true}} { // see exact.Benthos
-		ReplaceMethod(name, spec().Param(bloblang.NewBoolParam("use_number").Default(false)), keys.newParseJSON)
+	for name, keys := range map[string]message.RepeatedKeys{"parse_json": {}, "benthos_parse_json": {LastWins: true}} { // see exact.Benthos
+		ReplaceMethod(name, spec().Param(bloblang.NewBoolParam("use_number").Default(false)), func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+			return newParseJSON(keys, args)
+		})
 	}
 	for name, asText := range map[string]bool{"ts_strptime": false, "parse_timestamp_strptime": true} {
 		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newStrptime(asText)))
@@ -62,7 +65,7 @@ func init() {
 	ofTarget := func(method bloblang.Method) func(any, []any) (any, error) {
 		return func(target any, _ []any) (any, error) { return method(target) }
 	}
-	clone := func(v any, _ []any) (any, error) { return Clone(v), nil }
+	clone := func(v any, _ []any) (any, error) { return message.Clone(v), nil }
 	for _, m := range []struct {
 		name, arguments string
 		spec            *bloblang.PluginSpec
@@ -137,7 +140,7 @@ func toString(target any) (any, error) {
 		}
 		return string(content), nil
 	}
-	if err := checkContainer(target); err != nil {
+	if err := message.CheckContainer(target); err != nil {
 		return nil, err
 	}
 	return bloblang.ValueToString(target), nil
@@ -147,32 +150,23 @@ func toBytes(target any) (any, error) {
 	if _, isBytes := target.([]byte); isBytes {
 		return target, nil
 	}
-	if err := checkContainer(target); err != nil {
+	if err := message.CheckContainer(target); err != nil {
 		return nil, err
 	}
 	return []byte(bloblang.ValueToString(target)), nil
 }
 
-// checkContainer checks the values that Bloblang turns into text as JSON.
-func checkContainer(value any) error {
-	switch value.(type) {
-	case map[string]any, []any, map[any]any:
-		return CheckValue(value)
-	}
-	return nil
-}
-
 func checked(target any) (any, error) {
 	if _, isFloat := target.(float64); isFloat {
-		return target, CheckValue(target)
+		return target, message.CheckValue(target)
 	}
-	return target, checkContainer(target)
+	return target, message.CheckContainer(target)
 }
 
-func (k RepeatedKeys) newParseJSON(args *bloblang.ParsedParams) (bloblang.Method, error) {
+func newParseJSON(keys message.RepeatedKeys, args *bloblang.ParsedParams) (bloblang.Method, error) {
 	useNumber, err := args.GetBool("use_number")
 	return bloblang.BytesMethod(func(content []byte) (any, error) {
-		value, err := k.parseJSON(content, !useNumber)
+		value, err := keys.ParseJSON(content, !useNumber)
 		if err != nil {
 			return nil, fmt.Errorf("failed to parse value as JSON: %w", err)
 		}
@@ -183,11 +177,11 @@ func (k RepeatedKeys) newParseJSON(args *bloblang.ParsedParams) (bloblang.Method
 // checkFormatJSON takes the arguments indent, no_indent and escape_html.
 func checkFormatJSON(target any, arguments []any) (any, error) {
 	if indent, _ := arguments[0].(string); arguments[1] != true {
-		if err := CheckWrittenSize(target, len(indent)); err != nil {
+		if err := message.CheckWrittenSize(target, len(indent)); err != nil {
 			return nil, err
 		}
 	}
-	return target, CheckValue(target)
+	return target, message.CheckValue(target)
 }
 
 // checkYAML refuses YAML of which parse_yaml would drop a document or round a number. Syntax errors are left to parse_yaml.
@@ -208,7 +202,7 @@ func checkYAML(content []byte) (any, error) {
 		var next yaml.Node
 		err := decoder.Decode(&next)
 		if errors.Is(err, io.EOF) {
-			return text, errors.Join(CheckYAMLSize(&first), checkYAMLNumbers(&first))
+			return text, errors.Join(message.CheckYAMLSize(&first), checkYAMLNumbers(&first))
 		}
 		if err != nil || len(next.Content) > 0 && next.Content[0].Tag != "!!null" {
 			return nil, errors.New("there is more content after the first document; split the documents first")
@@ -218,7 +212,7 @@ func checkYAML(content []byte) (any, error) {
 
 func checkYAMLNumbers(node *yaml.Node) error {
 	if node.Tag == "!!float" && strings.ContainsAny(node.Value, "0123456789") {
-		if _, exact := ExactFloat(strings.ReplaceAll(node.Value, "_", "")); !exact {
+		if _, exact := message.ExactFloat(strings.ReplaceAll(node.Value, "_", "")); !exact {
 			return fmt.Errorf("the number in line %d has more digits than a 64-bit float keeps; have the sender put it in quotes", node.Line)
 		}
 	}
@@ -234,8 +228,8 @@ func checkYAMLNumbers(node *yaml.Node) error {
 // strings.
 func prepareFormatYAML(target any, _ []any) (any, error) {
 	const indent = 4
-	if err := CheckWrittenSize(target, indent); err != nil {
+	if err := message.CheckWrittenSize(target, indent); err != nil {
 		return nil, err
 	}
-	return mapNumbers(Clone(target), func(number json.Number) any { return &yaml.Node{Kind: yaml.ScalarNode, Value: string(number)} }), nil
+	return message.MapNumbers(message.Clone(target), func(number json.Number) any { return &yaml.Node{Kind: yaml.ScalarNode, Value: string(number)} }), nil
 }

@@ -1,4 +1,4 @@
-package message
+package builtins
 
 import "github.com/redpanda-data/benthos/v4/public/bloblang"
 

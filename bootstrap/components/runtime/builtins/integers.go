@@ -1,4 +1,4 @@
-package message
+package builtins
 
 import (
 	"encoding/json"
@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 const (
@@ -71,7 +73,7 @@ func (n numeric) less(other numeric) bool {
 // withDecimals keeps the digits of a long decimal too. The result is only for comparisons.
 func (n numeric) withDecimals(value any) numeric {
 	if number, is := value.(json.Number); is && n.digits == "" && longDecimal.MatchString(string(number)) {
-		if _, fits := ExactFloat(string(number)); !fits {
+		if _, fits := message.ExactFloat(string(number)); !fits {
 			n.digits = strings.TrimRight(string(number), "0")
 		}
 	}

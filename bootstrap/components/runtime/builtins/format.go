@@ -1,4 +1,4 @@
-package message
+package builtins
 
 import (
 	"encoding/json"
@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // numberVerb matches a format that may have a verb for numbers.
@@ -43,7 +45,7 @@ func (n formattedNumber) valueFor(verb rune) any {
 	if !strings.ContainsRune("deEfFgG", verb) {
 		return json.Number(text)
 	}
-	float, exact := ExactFloat(text)
+	float, exact := message.ExactFloat(text)
 	if len(text) > maxExactLength || strings.ContainsAny(text, "eE") {
 		return float
 	}

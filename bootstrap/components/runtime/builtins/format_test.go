@@ -1,4 +1,4 @@
-package message_test
+package builtins_test
 
 import (
 	"encoding/json"
