@@ -159,10 +159,13 @@ func idsOf(messages []*historyv1.Summary) (ids []string) {
 type fakeMirror struct {
 	leads    atomic.Bool
 	finished []string
+	waiting  map[string]ports.Outcome
 	table    inflight.Table
 }
 
 func (m *fakeMirror) Counts() Counts { return &m.table }
+
+func (m *fakeMirror) WaitsAs(id string) ports.Outcome { return m.waiting[id] }
 
 func (m *fakeMirror) Leads() (string, bool) { return "2:b", m.leads.Load() }
 
@@ -204,6 +207,45 @@ func TestTheNextMasterRecordsLostEnds(t *testing.T) {
 		finish(unfinished, ports.OutcomeDelivered) // the old master returns with its last record
 		expect("delivered", lostEnd, delivered)
 		expect("finished", lostRetry)
+	})
+}
+
+func TestTheNextMasterRecordsLostFailures(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		const lostFailure, lostHold, recorded, continues = 1, 2, 3, 4
+		mirror := &fakeMirror{waiting: map[string]ports.Outcome{
+			orderID(lostFailure): ports.OutcomeFailed, orderID(lostHold): ports.OutcomeHeld, orderID(recorded): ports.OutcomeFailed,
+		}}
+		a, b := n.start("a"), n.start("b", func(o *Options) { o.Mirror = mirror })
+		unfinished := resume(a, lostFailure, "1:a")
+		resume(a, lostHold, "1:a")
+		resume(a, continues, "1:a")
+		endsLate := resume(a, recorded, "1:a")
+		settle(time.Minute)
+		finish(endsLate, ports.OutcomeFailed)
+		expect := func(number int, outcome ports.Outcome, details ...string) {
+			t.Helper()
+			settle(time.Minute)
+			shown, _, err := b.Show(t.Context(), &historyv1.ShowHistoryRequest{MessageId: orderID(number)})
+			must(t, err)
+			var ends []string
+			for _, e := range shown.Events {
+				if e.Kind == string(ports.EventEnd) {
+					ends = append(ends, e.Detail)
+				}
+			}
+			if shown.Message.Outcome != string(outcome) || !slices.Equal(ends, details) {
+				t.Errorf("order %d is %s with the ends %q, want %s with %q", number, shown.Message.Outcome, ends, outcome, details)
+			}
+		}
+		expect(lostFailure, ports.OutcomeInFlight)
+		mirror.leads.Store(true)
+		expect(lostFailure, ports.OutcomeFailed, timeline.LostFailure)
+		expect(lostHold, ports.OutcomeHeld, timeline.LostFailure)
+		expect(recorded, ports.OutcomeFailed, "")
+		expect(continues, ports.OutcomeInFlight)
+		finish(unfinished, ports.OutcomeFailed) // the old master returns with its last record
+		expect(lostFailure, ports.OutcomeFailed, "")
 	})
 }
 

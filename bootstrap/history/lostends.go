@@ -14,7 +14,8 @@ import (
 )
 
 // A crash loses the last records of a node, but not the last changes of the mirror. So each master looks once for the messages that are
-// open in the history and finished in the mirror, and gives them timeline.OutcomeFinished.
+// open in the history and finished in the mirror, and gives them timeline.OutcomeFinished. Likewise, a message that is in flight in the
+// history, but waits for an operator, becomes failed or held.
 
 // Mirror is what a History asks the mirror of its node.
 type Mirror interface {
@@ -22,6 +23,8 @@ type Mirror interface {
 	Leads() (term string, leads bool)
 	// FinishedMessages returns those of the ids that the mirror has as finished.
 	FinishedMessages(ctx context.Context, ids []string) ([]string, error)
+	// WaitsAs returns ports.OutcomeFailed or ports.OutcomeHeld for a message that waits for an operator, and otherwise "".
+	WaitsAs(id string) ports.Outcome
 	// Counts returns the counts of the present term, or nil if this node does not lead.
 	Counts() Counts
 }
@@ -35,7 +38,7 @@ const (
 
 const lostEndText = "the mirror has the message as finished, but the record of its outcome was lost, as in a crash"
 
-// watchTerms calls recordLostEnds and handOnReturned in each term of this node, until they have succeeded.
+// watchTerms records the lost ends and hands on the returned messages in each term of this node, until that has succeeded.
 func (h *History) watchTerms(ctx context.Context) {
 	ticker := time.NewTicker(termInterval)
 	defer ticker.Stop()
@@ -51,7 +54,8 @@ func (h *History) watchTerms(ctx context.Context) {
 			h.lostEnds.Store(nil)
 			clear(done)
 		case !done[term]:
-			done = map[string]bool{term: errors.Join(h.recordLostEnds(ctx, term), h.countLostEnds(ctx), h.handOnReturned(ctx)) == nil}
+			err := errors.Join(h.recordLostEnds(ctx, term), h.recordLostFailures(ctx, term), h.countLostEnds(ctx), h.handOnReturned(ctx))
+			done = map[string]bool{term: err == nil}
 		case len(h.LostEnds()) > 0 && tick%recountEvery == 0:
 			_ = h.countLostEnds(ctx) // the last count stays
 		}
@@ -72,7 +76,7 @@ func (h *History) recordLostEnds(ctx context.Context, term string) error {
 		_, err = h.read(ctx, false, func(view *store.View) {
 			for _, records := range recordsOf(view, finished) {
 				if m, _ := timeline.Merge(records); m.Workflow != "" && slices.Contains(timeline.OpenOutcomes(), m.Outcome) {
-					h.recordLostEnd(m, term)
+					h.recordLostEnd(m, term, timeline.OutcomeFinished, lostEndText)
 				}
 			}
 		})
@@ -83,11 +87,41 @@ func (h *History) recordLostEnds(ctx context.Context, term string) error {
 	return nil
 }
 
-func (h *History) recordLostEnd(m *historyv1.Summary, term string) {
+func (h *History) recordLostFailures(ctx context.Context, term string) error {
+	var candidates map[string]bool
+	if _, err := h.read(ctx, false, func(view *store.View) { candidates = lastWithOutcome(ctx, view, string(ports.OutcomeInFlight)) }); err != nil {
+		return err
+	}
+	// The engine is asked first, so that the history has the end of a message which has just failed on this node.
+	waiting := map[string]ports.Outcome{}
+	for id := range candidates {
+		if outcome := h.options.Mirror.WaitsAs(id); outcome != "" {
+			waiting[id] = outcome
+		}
+	}
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(waiting)), maxLimit) {
+		_, err := h.read(ctx, false, func(view *store.View) {
+			for _, records := range recordsOf(view, ids) {
+				m, _ := timeline.Merge(records)
+				// An operator may have retried the message meanwhile.
+				stillWaits := h.options.Mirror.WaitsAs(m.MessageId) == waiting[m.MessageId]
+				if m.Workflow != "" && m.Outcome == string(ports.OutcomeInFlight) && stillWaits {
+					h.recordLostEnd(m, term, waiting[m.MessageId], timeline.LostFailure)
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h *History) recordLostEnd(m *historyv1.Summary, term string, outcome ports.Outcome, detail string) {
 	subject := ports.Subject{
 		MessageID: m.MessageId, Workflow: m.Workflow, Term: term, Received: time.Unix(0, m.ReceivedUnixNano), Parent: m.ParentId, Original: m.OriginalId,
 	}
-	h.Open(subject).Add(ports.Event{Kind: ports.EventEnd, Outcome: timeline.OutcomeFinished, Detail: lostEndText})
+	h.Open(subject).Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Detail: detail})
 }
 
 // lastOpen returns the ids of the messages with a record that leaves them open. Later records may have ended them.

@@ -28,6 +28,9 @@ const EventCorrected ports.EventKind = "corrected"
 // OutcomeFinished is that of a message which the mirror has as finished, although a crash has lost the record of its end.
 const OutcomeFinished ports.Outcome = "finished"
 
+// LostFailure is the detail of the end that a master adds for a message that waits for an operator, but is in flight in the history. It is stored.
+const LostFailure = "it waits for an operator, but the record of the reason was lost, as in a crash"
+
 // FileEditor is the operator of an edit that was made in the files of the failed-message store, where no name is known.
 const FileEditor = "a user of the store's files"
 
@@ -79,7 +82,7 @@ func Merge(records []*historyv1.Record) (*historyv1.Summary, []*historyv1.Event)
 		}
 		events = append(events, r.Events...)
 	}
-	events = withoutNeedlessFinish(withoutRepeatedEdits(withoutFinishedStarts(order(withOneRebuilt(events)))))
+	events = withoutNeedlessEnds(withoutRepeatedEdits(withoutFinishedStarts(order(withOneRebuilt(events)))))
 	s.ReceivedUnixNano = records[0].ReceivedUnixNano
 	if first := slices.IndexFunc(events, func(e *historyv1.Event) bool { return is(e, ports.EventReceived) }); first >= 0 {
 		s.ReceivedUnixNano = events[first].UnixNano
@@ -172,19 +175,31 @@ func withoutRepeatedEdits(events []*historyv1.Event) []*historyv1.Event {
 	})
 }
 
-// withoutNeedlessFinish removes an OutcomeFinished if the real end precedes it. That record may arrive later, when its node returns.
-func withoutNeedlessFinish(events []*historyv1.Event) []*historyv1.Event {
+// withoutNeedlessEnds removes the substitute for a lost end if the real end precedes it. That record may arrive later, when its node returns.
+func withoutNeedlessEnds(events []*historyv1.Event) []*historyv1.Event {
 	for i := len(events) - 1; i > 0; i-- {
-		if events[i].Outcome != string(OutcomeFinished) {
+		replaced := outcomesReplacedBy(events[i])
+		if replaced == nil {
 			continue
 		}
 		before := &historyv1.Summary{}
 		summarize(before, events[:i])
-		if !slices.Contains(OpenOutcomes(), before.Outcome) {
+		if !slices.Contains(replaced, before.Outcome) {
 			events = slices.Delete(events, i, i+1)
 		}
 	}
 	return events
+}
+
+// outcomesReplacedBy returns the outcomes that the substitute for a lost end may follow, or nil for any other event.
+func outcomesReplacedBy(e *historyv1.Event) []string {
+	switch {
+	case e.Outcome == string(OutcomeFinished):
+		return OpenOutcomes()
+	case is(e, ports.EventEnd) && e.Detail == LostFailure:
+		return []string{string(ports.OutcomeInFlight)}
+	}
+	return nil
 }
 
 // summarize sets what the events say about a message.

@@ -348,6 +348,21 @@ func (s *historyHandler) Counts() history.Counts {
 	return nil
 }
 
+// WaitsAs implements history.Mirror.
+func (s *historyHandler) WaitsAs(id string) ports.Outcome {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return ""
+	}
+	switch f, found := a.Flight(id); {
+	case !found || !f.WaitsForOperator():
+		return ""
+	case f.Activity == adapter.ActivityFailed:
+		return ports.OutcomeFailed
+	}
+	return ports.OutcomeHeld
+}
+
 // FinishedMessages implements history.Mirror.
 func (s *historyHandler) FinishedMessages(ctx context.Context, ids []string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
