@@ -52,7 +52,7 @@ const orders = {
   }),
   abort: ({ id, version }) => ({
     title: 'Discard this message permanently?', detail: message(id),
-    fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' also if a worker has it; a receiver may still get it'), label: 'Drop', destructive: true,
+    fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' Force: also if it is being worked on; a receiver may still get it'), label: 'Drop', destructive: true,
     run: ({ force }) => post('inflight/drop', { messageId: id, version, force: Boolean(force), waitNanos: '10000000000', reason: 'dropped on the page' }),
     said: (r) => (r.dropped ? paragraph('good', r.possibleDuplicate ? 'dropped; a receiver may have it' : 'dropped') : paragraph('warn', 'Its worker has not released it yet; it is dropped when it does.')),
   }),
