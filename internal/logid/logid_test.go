@@ -19,6 +19,7 @@ const (
 func TestGeneratedIDsStay(t *testing.T) {
 	for _, id := range []string{
 		"", uuid, uuid + "#2", uuid + "!2.3", uuid + "!send/1", path + uuid, path + uuid + "~" + hex16,
+		hex32 + "#2", hex32 + "!2.3#2", uuid + "!2.3#2!error", uuid + "!each.1.2!send/1",
 		hex32, hex32 + "-000000042", hex32 + "-000000001-000000100!error!0.2", hex32 + "!rest-" + hex16, path + hex16 + "-7",
 		"eu.orders-0-1234-" + hex16, "ORDERS/shop/17@1772352000000000000", "queue:rows@" + hex32, "change-abcdefgh234567ab-12",
 		path + hex32, path + hex32 + "-2", path + hex32 + "-ABCDEFGH234567AB-3", path + "ABCDEFGHIJKLMNOPQRSTUVWX27-9",
@@ -47,7 +48,7 @@ func TestIDsWithValuesAreDigested(t *testing.T) {
 // Operators search old logs, and logs of other nodes, for the digest that a command prints.
 func TestTheDigestIsFixed(t *testing.T) {
 	const want = "digest:cee30a45c2f7fef6"
-	for _, suffix := range []string{"", "!2.3", "~" + hex16 + "!error"} {
+	for _, suffix := range []string{"", "!2.3", "!each.1.2!send/1", "~" + hex16 + "!error"} {
 		if got := logid.Of(path + "1001" + suffix); got != want+suffix {
 			t.Errorf("got %s, want %s", got, want+suffix)
 		}
@@ -62,6 +63,9 @@ func FuzzHash(f *testing.F) {
 		_, _ = want.Write([]byte(id))
 		if got, isDigest := logid.Hash(shown); shown != id && (!isDigest || got != want.Sum32()) {
 			t.Errorf("%s has the hash %x, want %x", shown, got, want.Sum32())
+		}
+		if shown != id && !logid.IsDigestOf(shown, id) {
+			t.Errorf("%s is not the digest of %q", shown, id)
 		}
 	})
 }
