@@ -119,13 +119,17 @@ func historyID(ctx context.Context, dataDir func() (string, error), text, match 
 	if err != nil {
 		return "", err
 	}
+	if logid.IsDigest(text) {
+		id, err := withDigest(text, each(found.Messages, (*historyv1.Summary).GetMessageId))
+		return cmp.Or(id, text), err // the node reports an unknown digest
+	}
 	if slices.ContainsFunc(found.Messages, func(m *historyv1.Summary) bool { return m.OriginalId == "" }) {
 		found.Messages = slices.DeleteFunc(found.Messages, func(m *historyv1.Summary) bool { return m.MessageId != text && isCopyBehindQueue(m) })
 	}
 	var ids, lines []string
 	for _, m := range found.Messages {
-		if m.MessageId == text || logid.IsDigestOf(text, m.MessageId) {
-			return m.MessageId, nil
+		if m.MessageId == text {
+			return text, nil
 		}
 		if !whole && slices.ContainsFunc(found.Messages, func(file *historyv1.Summary) bool { return slices.Contains(file.Item.GetMessageIds(), m.MessageId) }) {
 			continue // the message that it was split off answers for it

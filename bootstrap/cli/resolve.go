@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/internal/logid"
@@ -99,12 +101,13 @@ func (r resolver) wrap(ctx context.Context, do func(id string) error) func(arg s
 // match returns the id that the log shows as arg, or that of the only message that came from the file arg, or else of the only one whose id
 // or file name begins with arg. It returns "" if there is none.
 func (r resolver) match(arg string, all []candidate) (string, error) {
+	if logid.IsDigest(arg) {
+		return withDigest(arg, each(all, func(c candidate) string { return c.id }))
+	}
 	var byFile, byPrefix []string
 	for _, c := range all {
 		name := c.file[strings.LastIndexAny(c.file, `/\`)+1:]
 		switch {
-		case logid.IsDigestOf(arg, c.id):
-			return c.id, nil
 		case arg == name || arg == c.file:
 			byFile = append(byFile, c.id)
 		case strings.HasPrefix(c.id, arg), strings.HasPrefix(name, arg) && !r.destructive:
@@ -128,6 +131,16 @@ func (r resolver) match(arg string, all []candidate) (string, error) {
 		return "", fmt.Errorf("no message has the id %s; to drop %s, give its whole id", shownID(arg), shownID(found[0]))
 	}
 	return found[0], nil
+}
+
+// withDigest returns the only one of the ids that has a digest, or "" if none has it.
+func withDigest(digest string, ids []string) (string, error) {
+	found := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !logid.IsDigestOf(digest, id) })
+	slices.Sort(found)
+	if found = slices.Compact(found); len(found) > 1 {
+		return "", fmt.Errorf("several messages have %s; name one of them by its id:\n%s", digest, strings.Join(each(found, shownID), "\n"))
+	}
+	return cmp.Or(found...), nil
 }
 
 // couldBeWholeID reports whether a prefix of id looks like the id of a different message: order-1 beside order-12, or the message that a

@@ -11,9 +11,13 @@ import (
 )
 
 func TestResolveMessage(t *testing.T) {
+	// These ids have the same digest.
+	const twin, otherTwin = "shop/web/orders/consumer@838qmj8ppsatygari95sg7g5yjav0cfibj1p2j0tbs2yu26fn95x23q9npdhb45fwwgw5v5c7kw0w2g4szvaikj8gp",
+		"shop/web/orders/consumer@838qmj8ppsatygari95sg7g5yjav0cfibj1ea2m70td1dgb5otgmdgbwx6t2fkj7f8gz4g5c7kw83i2tnwe18954jd"
 	all := []candidate{
 		{id: "3f9a77c2-0001", file: "/in/orders.csv"}, {id: "3f9b0000-0002", file: "/in/orders.csv.bak"}, {id: "order-1"}, {id: "order-123"},
 		{id: "batch-7!2.3", file: `C:\in\lines.txt`}, {id: "x!2.1", file: "two.txt"}, {id: "x!2.2", file: "two.txt"}, {id: "'x!2.2'"},
+		{id: twin}, {id: otherTwin}, {id: "named", file: "/in/" + logid.Of("gone")},
 	}
 	for _, test := range []struct {
 		arg        string
@@ -38,6 +42,8 @@ func TestResolveMessage(t *testing.T) {
 		{arg: "'x!2.2'", want: "'x!2.2'"},
 		{arg: logid.Of("x!2.2"), json: true, drop: true, want: "x!2.2"},
 		{arg: logid.Of("x"), err: "not found"},
+		{arg: logid.Of("gone"), json: true, drop: true, err: "not found"},
+		{arg: logid.Of(twin), drop: true, err: "several messages have"},
 		{arg: "", err: "not found"},
 		{arg: "nothing", err: "not found"},
 	} {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -32,6 +33,15 @@ func TestAMessageIsFoundByTheDigestInTheLog(t *testing.T) {
 					t.Errorf("%v finds %q", request, found)
 				}
 			}
+		}
+	})
+}
+
+func TestAnErasureByADigestDoesNotReportSuccess(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		erased, err := n.start("a").Erase(t.Context(), &historyv1.EraseHistoryRequest{MessageId: logid.Of("a/c/w/consumer@1001")})
+		if !errors.Is(err, ErrInvalid) {
+			t.Errorf("got %v, %v", erased, err)
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/history/store"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/internal/logid"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
@@ -273,6 +274,10 @@ func payloadOf(view *store.View, id string) (latest []byte) {
 func (h *History) Erase(ctx context.Context, request *historyv1.EraseHistoryRequest) (*historyv1.EraseHistoryResponse, error) {
 	if (request.Key == "") == (request.MessageId == "") {
 		return nil, fmt.Errorf("%w: want either a business key or the id of a message", ErrInvalid)
+	}
+	if logid.IsDigest(request.MessageId) { // it would match nothing, and seem to have succeeded
+		return nil, fmt.Errorf("%w: nothing was erased, because %s is only the digest of an id; give the id, or a business key",
+			ErrInvalid, request.MessageId)
 	}
 	name, value, err := splitKey(request.Key)
 	if err != nil && request.Key != "" {
