@@ -101,10 +101,11 @@ func TestForecastNamesAMessageThatWouldBeHeld(t *testing.T) {
 		w.source().put("m")
 		a := w.start(t, workflowText("services: [{do: a}, {id: call, do: b}]"))
 		synctest.Wait()
+		message := "workflow w: message " + logid.Of("m")
 		for services, want := range map[string]string{
-			"[{do: new}, {do: a}, {id: call, do: corrected}]": "workflow w: message m would bypass the new service service-1, which comes before its next step",
+			"[{do: new}, {do: a}, {id: call, do: corrected}]": message + " would bypass the new service service-1, which comes before its next step",
 			"[{do: a}, {id: call, do: corrected}, {do: new}]": "",
-			"[{id: call, do: b}, {do: a}]": "workflow w: message m would be held: the message has yet to pass the service call, " +
+			"[{id: call, do: b}, {do: a}]": message + " would be held: the message has yet to pass the service call, " +
 				"which now comes before one that it has passed",
 		} {
 			if got, err := w.forecast(t, a, workflowText("services: "+services)); err != nil || got != want {

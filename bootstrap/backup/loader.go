@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster/entryops"
 	"github.com/understudy-ha/understudy/internal/cluster/reserve"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -135,9 +136,9 @@ func (l *loader) commit(ctx context.Context, ops []contract.Op) (doneBefore map[
 		case result == contract.DoneBefore, result == contract.Invalid && doneBefore[id]:
 			doneBefore[id] = true
 		case failures[i] != nil:
-			return nil, fmt.Errorf("mirror message %s: %w", id, failures[i])
+			return nil, fmt.Errorf("mirror message %s: %w", logid.Of(id), failures[i])
 		case result != contract.Committed:
-			return nil, fmt.Errorf("mirror message %s: %s", id, result)
+			return nil, fmt.Errorf("mirror message %s: %s", logid.Of(id), result)
 		}
 	}
 	return doneBefore, nil

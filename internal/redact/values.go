@@ -3,6 +3,8 @@ package redact
 import (
 	"regexp"
 	"strings"
+
+	"github.com/understudy-ha/understudy/internal/logid"
 )
 
 // Libraries, drivers and servers put values into their errors in any form. So this file does not search a text for values. It keeps what
@@ -10,6 +12,7 @@ import (
 //
 //   - outside of quotes, a term of words.txt or of the configuration (vocabulary.go);
 //   - in quotes, a term of the configuration after a word such as column, and the layout of a time;
+//   - the digest of a message id;
 //   - a number, an address or a position that its neighbours identify as such;
 //   - the text of a user's throw, and of an error that has nothing to do with a message (verbatim.go).
 
@@ -120,6 +123,7 @@ func TextWithoutValues(text string) string {
 		case isQuoted:
 			found = quotationWithoutValue(before, found)
 		case isName, isWord(before, found, after), isIdentified(before, found, after), isConfigured(lastFolder.FindString(before) + found):
+		case logid.IsDigest(found):
 		default:
 			found = configuredPart(found)
 		}

@@ -37,6 +37,7 @@ func TestTextWithoutValues(t *testing.T) {
 		`strconv.ParseInt: parsing "born": invalid syntax`:                         `strconv.ParseInt: parsing "***": invalid syntax`,
 		`got "http://erp.example:81/patients"`:                                     `got "***"`,
 		`column "born 4711" is unknown`:                                            `column "***" is unknown`,
+		`message digest:cee30a45c2f7fef6: digest:4711`:                             `message digest:cee30a45c2f7fef6: ***`,
 		`the value M is not A`:                                                     `the value *** is not ***`,
 		`value 130 is too large`:                                                   `value *** is too large`,
 		`element 3: value 2: is null`:                                              `element 3: value 2: is null`,

@@ -129,9 +129,10 @@ func (f Forecast) Lines() (lines []string) {
 	return lines
 }
 
+// some names the first message as the log does, because a forecast is logged too.
 func some(ids []string) string {
 	if len(ids) == 1 {
-		return ids[0]
+		return logid.Of(ids[0])
 	}
-	return fmt.Sprintf("%s and %d more", ids[0], len(ids)-1)
+	return fmt.Sprintf("%s and %d more", logid.Of(ids[0]), len(ids)-1)
 }

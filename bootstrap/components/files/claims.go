@@ -85,7 +85,7 @@ func (o *output) verifyUnclaimed(ctx context.Context, part *component.Message, n
 		return unless(err, fs.ErrPermission) // a partner may allow only writing
 	}
 	o.config.Logger.Warn("a part is not written, because an earlier attempt has left other content under its name; check the file if the "+
-		"message is now filtered or split differently", "message-id", part.ID, "path", name)
+		"message is now filtered or split differently", "message-id", part.ID, "target", name)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -47,7 +48,7 @@ func (m *masterTerm) takeUp(ctx context.Context, taker Taker, in []contract.Entr
 	fresh, known := m.tally.adopt(taken)
 	if err := taker.TakeUp(ctx, taken); err != nil {
 		m.log.Warn("not every message that only a returning node held could be resumed; the mirror keeps them all for the next term",
-			"messages", len(taken), "error", err)
+			"messages", len(taken), "error", redact.WithoutValues(err))
 		return
 	}
 	if m.isCompletedBy(in) && m.mirror.Gap(m.term) != "" {
@@ -105,7 +106,7 @@ func (m *masterTerm) finishedElsewhere(ctx context.Context, concluder Concluder,
 		cancel()
 		if err != nil {
 			m.log.Warn("messages that a returning node had finished could not be dropped here: they may be duplicated, or wait for an operator",
-				"node", found.NodeID, "error", err)
+				"node", found.NodeID, "error", redact.WithoutValues(err))
 		}
 		r.DroppedCount, r.Dropped = len(done.Dropped), done.Dropped
 		r.TwiceCount += len(done.Twice)

@@ -147,9 +147,9 @@ func TestNodeAsksAgainWhenTheWatchOfReturningNodesEnds(t *testing.T) {
 		s.expect(t)
 		time.Sleep(time.Second)
 		s.expect(t, "adopted asked")
-		taker.err = errors.New("no such workflow")
+		taker.err = errors.New("message 4711-Doe: no such workflow")
 		m.adopted <- []contract.Entry{{MessageID: "x", WorkflowID: "gone"}}
-		s.expect(t, "take up x of gone   false", "warning: no such workflow")
+		s.expect(t, "take up x of gone   false", "warning: message ***: no such workflow")
 		taker.err = nil
 		m.adopted <- []contract.Entry{{MessageID: "y", WorkflowID: "w"}}
 		s.expect(t, "take up y of w   false")
