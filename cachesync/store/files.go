@@ -16,6 +16,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/loggroup"
+	"github.com/understudy-ha/understudy/internal/logid"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -246,7 +247,7 @@ func (s *Store) loadFileRefs() (fileRefs, error) {
 	for records.First(); records.Valid(); records.Next() {
 		id, ref := string(records.Key()[9:]), &mirrorv1.StoredPayload{}
 		if err := ref.UnmarshalVT(records.Value()); err != nil {
-			return nil, fmt.Errorf("the file of message %q: %w", id, err)
+			return nil, fmt.Errorf("the file of message %q: %w", logid.Of(id), err)
 		}
 		refs[id] = &filedPayload{record: ref}
 	}
