@@ -67,7 +67,7 @@ func (a *Adapter) DropSupervised(ctx context.Context, id string, with DropOrder,
 			return *order.Result, nil
 		}
 		if err := r.Halted(); err != nil {
-			return Dropped{}, inDoubt{fmt.Errorf("message %s was not dropped: %w", id, err)}
+			return Dropped{}, dropInDoubt(id, err)
 		}
 		// The claim was released without a drop. Perhaps the message waits now.
 		if err := s.check(id); err != nil {
@@ -76,13 +76,17 @@ func (a *Adapter) DropSupervised(ctx context.Context, id string, with DropOrder,
 	}
 }
 
+func dropInDoubt(id string, halted error) error {
+	return inDoubt{fmt.Errorf("message %s: this node stopped to lead before its drop was committed, so the next master may have it: %w", id, halted)}
+}
+
 // lateDrop returns the end of a drop that was pending.
 func (r *run) lateDrop(id string, order *inflight.Drop) (Outcome, error) {
 	if order.Result != nil {
 		return DropOutcome(*order.Result), nil
 	}
 	if err := r.Halted(); err != nil {
-		return Outcome{}, inDoubt{fmt.Errorf("message %s was not dropped: %w", id, err)}
+		return Outcome{}, dropInDoubt(id, err)
 	}
 	return Outcome{}, fmt.Errorf("message %s was not dropped: it has finished, failed or returned to its source first", id)
 }
@@ -110,7 +114,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 		if found {
 			r.Table.Put(w)
 		}
-		return Dropped{}, inDoubt{fmt.Errorf("message %s: this node stopped to lead before its drop was committed, so the next master may have it: %w", id, err)}
+		return Dropped{}, dropInDoubt(id, err)
 	case absent && !found:
 		return Dropped{}, fmt.Errorf("%w: %q; it has just come to its end, or gone back to its source", ErrNoSuchInFlight, id)
 	}
@@ -194,7 +198,7 @@ func (a *Adapter) DropFailedIf(ctx context.Context, id string, check func(id str
 	}
 	if _, err := r.commitDrop(id, &m.Waiting, DropOrder{}); err != nil { // a change that is on its way to the mirror cannot be taken back
 		r.putBack(m)
-		return inDoubt{fmt.Errorf("message %s was not dropped: %w", id, err)}
+		return dropInDoubt(id, err)
 	}
 	defer m.claim.Release()
 	a.log.Warn("a message was dropped at an operator's request", "message-id", id, "workflow", m.WorkflowID, "reason", m.Reason)

@@ -63,7 +63,7 @@ func (a *Adapter) FailSupervised(ctx context.Context, id, reason string, s Super
 			s.continues(id, order.Done, func() (Outcome, error) { return Outcome{State: RetryDone}, r.failError(id, order) })
 			return 0, notMoved(id, errors.New("its step has not stopped yet; it is moved then, unless this node steps down first"))
 		}
-		if err := r.failError(id, order); err == nil || order.Applied {
+		if err := r.failError(id, order); !errors.Is(err, errEndedFirst) {
 			return order.Stored, err
 		}
 		order = nil
@@ -87,12 +87,12 @@ func notMoved(id string, why error) error {
 func (r *run) failError(id string, order *inflight.FailOrder) error {
 	halted := r.Halted()
 	switch {
+	case order.Refused == nil && halted != nil && (order.Applied || order.Stored > 0): // only this node's store may have it
+		return inDoubt{fmt.Errorf("message %s: this node stopped to lead during its move, so the next master may have it in flight: %w", id, halted)}
 	case order.Stored > 0 && order.Refused == nil:
 		return nil
 	case !order.Applied:
 		return notMoved(id, errEndedFirst)
-	case order.Refused == nil && halted != nil:
-		return inDoubt{notMoved(id, halted)}
 	}
 	return notMoved(id, cmp.Or(order.Refused, errors.New("the store is full, its workflow stops, or only its source has the content")))
 }

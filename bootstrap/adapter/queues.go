@@ -148,8 +148,8 @@ func (r *run) dropMember(ctx context.Context, id string, with DropOrder) error {
 	if err != nil {
 		return memberError(id, err)
 	}
-	r.abandon(ctx, workflow, id, encoded)
-	if err := r.queues.Drop(ctx, id); err != nil {
+	r.abandon(r.Work, workflow, id, encoded)          //nolint:contextcheck // it belongs to the drop
+	if err := r.queues.Drop(r.Work, id); err != nil { //nolint:contextcheck // a change that is on its way to the mirror cannot be taken back
 		return memberError(id, err)
 	}
 	with.Log(r.Log, id, false, "written-by", source)
@@ -166,8 +166,11 @@ func (r *run) releaseMember(ctx context.Context, id, who string) (Outcome, error
 }
 
 func memberError(id string, err error) error {
-	if errors.Is(err, queues.ErrNoMember) {
+	switch {
+	case errors.Is(err, queues.ErrNoMember):
 		return fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
+	case errors.Is(err, queues.ErrUncommitted):
+		return inDoubt{err}
 	}
 	return err
 }

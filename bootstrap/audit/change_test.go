@@ -71,6 +71,16 @@ func TestBatchesAreOneChange(t *testing.T) {
 	}
 }
 
+func TestFrozenMasterDoesNotHideAResult(t *testing.T) {
+	c, ctx := newCluster(t, "a", "b"), t.Context()
+	frozen := c.up["a"].Open(ctx, batch(0, "1"))
+	open, err := c.up["b"].Unresolved(ctx)
+	c.must(err)
+	c.up["b"].Resolve(ctx, open, []Result{{0, Failed, "it is still in flight"}})
+	frozen.Report(ctx, Result{0, left, ""})
+	c.expect("failed () 1=failed")
+}
+
 func TestLargeBatchIsOneChange(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	var ids []string

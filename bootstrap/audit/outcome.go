@@ -82,11 +82,13 @@ type listed struct {
 }
 
 // put adds a message, or replaces its earlier result. One that is done stays so, although a later batch that names it again is refused.
-// An erased message has no id.
+// A master that was frozen may leave a message to the next one after that has recorded the result. An erased message has no id.
 func (l *listed) put(m *auditv1.Subject) {
 	m.Hashes, m.Evidence = nil, ""
 	if i, found := l.position[m.MessageId]; found && m.MessageId != "" {
-		if !isDone(l.change.Messages[i]) {
+		earlier := l.change.Messages[i]
+		isLate := m.Outcome == left && !isUnknown(earlier)
+		if !isDone(earlier) && !isLate {
 			l.change.Messages[i] = m
 		}
 		return

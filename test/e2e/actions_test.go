@@ -25,7 +25,7 @@ import (
 )
 
 // actionDesk is a cluster of two nodes with its receiver, which refuses orders with the word bad unless it is lenient. It never
-// answers the first one with the word stalls.
+// answers the first one with the word stalls, and is unavailable for those with the word out-of-reach.
 type actionDesk struct {
 	t       *testing.T
 	cluster *cluster.Cluster
@@ -74,7 +74,7 @@ func (d *actionDesk) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.gate.RLock()
 	defer d.gate.RUnlock()
 	time.Sleep(time.Duration(d.delay.Load()))
-	if d.unavailable.Load() {
+	if d.unavailable.Load() || strings.Contains(string(order), "out-of-reach") {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -78,6 +79,7 @@ func TestNextMasterRecordsTheResultsOfDropsEditsAndCopies(t *testing.T) {
 	d.refuses(master, "another one", "history", "resend", uncopied, "--if-version", "0")
 	dropped := d.stuckOrder(master, "dropped.json", "PO-D")
 	d.run(master, "inflight", "drop", "--force", dropped)
+	awaitOutcome(t, standby, "dropped", "--file", "dropped.json") // nothing else distinguishes the drop from a delivery
 	moved := d.stuckOrder(master, "moved.json", "PO-M")
 	d.run(master, "inflight", "fail", moved)
 	survivor := d.stuckOrder(master, "survivor.json", "PO-S")
@@ -122,4 +124,98 @@ func TestEditThatReturnsWithItsNodeIsRecordedAsDone(t *testing.T) {
 	d.foundAfterCrash(standby, id, "failed edit", "not saved")
 	check(t, master.Start())
 	d.foundAfterCrash(standby, id, "failed edit", "done")
+}
+
+// awaitMembers waits until the queues have n members, and returns their ids, the oldest first.
+func (d *actionDesk) awaitMembers(master *cluster.Node, n int) (ids []string) {
+	d.t.Helper()
+	eventually(d.t, fmt.Sprintf("%d members are all that is in flight", n), func() error {
+		messages := askJSON(d.t, master, &controlv1.ListInflightResponse{}, "inflight", "list").Messages
+		if len(messages) != n || slices.ContainsFunc(messages, func(m *controlv1.InflightMessage) bool { return m.State != "queued" }) {
+			return fmt.Errorf("the list has %v", messages)
+		}
+		for _, m := range messages {
+			ids = append(ids, m.MessageId)
+		}
+		return nil
+	})
+	return ids
+}
+
+func TestNextMasterRecordsTheResultsForMembers(t *testing.T) {
+	t.Parallel()
+	d, master, standby := openActionDeskWith(t, strings.Replace(historyAdapter, "producer:", `producer: {queue: {name: pairs, group: '${! this.id }'}}
+        - id: book
+          consumer: {queue: {name: pairs, until: this.length() == 2, timeout: 1h}}
+          producer:`, 1))
+	d.feed("dropped.json", "PO-D", "nail")
+	dropped := d.awaitMembers(master, 1)[0]
+	d.post(standby, http.StatusOK, "/inflight/drop", "", "", fmt.Sprintf(`{"messageId": %q}`, dropped)) // without a time to wait
+	d.audited(standby, dropped, "inflight drop: done")
+
+	d.feed("first.json", "PO-P", "nail")
+	passed := d.awaitMembers(master, 1)[0]
+	d.refuses(master, "since it was shown", "inflight", "drop", passed, "--if-version", "0")
+	d.feed("second.json", "PO-P", "screw")
+	d.awaitCount("screw", 1)
+	d.awaitMembers(master, 0)
+
+	d.feed("waiting.json", "PO-W", "nail")
+	waiting := d.awaitMembers(master, 1)[0]
+	d.refuses(master, "since it was shown", "inflight", "drop", waiting, "--if-version", "0")
+	d.run(standby, "history") // it fetches all records
+
+	d.crashBeforeResults(master, standby, func() {})
+	for id, want := range map[string]string{waiting: "it is still in flight", passed: "its queue has passed it on"} {
+		if detail := d.foundAfterCrash(standby, id, "inflight drop", "failed"); !strings.HasSuffix(detail, want) {
+			t.Errorf("the trail has %q for %s, want %q", detail, id, want)
+		}
+	}
+	d.foundAfterCrash(standby, dropped, "inflight drop", "unknown") // the record of its group may have been lost
+}
+
+func TestNextMasterFindsMovedParts(t *testing.T) {
+	t.Parallel()
+	d, master, standby := openActionDeskWith(t, strings.Replace(historyAdapter, "          producer:", `            - mapping: 'root = [this, {"article": "out-of-reach"}]'
+            - unarchive: {format: json_array}
+          producer:`, 1), keepsTrying)
+	d.feed("a.json", "PO-1", "nail")
+	d.awaitCount("PO-1", 1)
+	d.awaitAttempts(2)
+	id := awaitOutcome(t, master, "in-flight", "--file", "a.json").Message.MessageId
+	d.run(master, "inflight", "fail", id)
+	d.crashBeforeResults(master, standby, func() {})
+	if detail := d.foundAfterCrash(standby, id, "inflight fail", "done"); !strings.Contains(detail, "its undelivered parts") {
+		t.Errorf("the trail has %q", detail)
+	}
+}
+
+func TestNodeWithoutAMirrorRecordsTheResultsThatItHasLost(t *testing.T) {
+	t.Parallel()
+	binaries(t) // or skip
+	d, dir := &actionDesk{t: t}, t.TempDir()
+	receiver := httptest.NewServer(d)
+	t.Cleanup(receiver.Close)
+	adapter := fmt.Sprintf(historyAdapter, filepath.Join(dir, "in"), receiver.URL) + "          " + keepsTrying + "\n"
+	d.cluster = newCluster(t, cluster.Options{Nodes: 1, Dir: dir, Adapter: adapter})
+	node := d.cluster.Nodes[0]
+	withoutElection(t, node)
+	check(t, node.Start())
+	running(t, node)
+	dropped, kept := d.order(node, "failed", "d.json", "PO-D", "bad"), d.order(node, "failed", "k.json", "PO-K", "bad")
+	d.run(node, "failed", "drop", dropped)
+	d.refuses(node, "has changed", "failed", "drop", kept, "--if-version", "0")
+	uncopied := d.order(node, "delivered", "u.json", "PO-U", "nail")
+	d.refuses(node, "another one", "history", "resend", uncopied, "--if-version", "0")
+	moved := d.stuckOrder(node, "m.json", "PO-M")
+	d.run(node, "inflight", "fail", moved)
+
+	node.Kill()
+	d.removeFromTrails(`"outcomeOf"`)
+	check(t, node.Start())
+	running(t, node)
+	d.foundAfterCrash(node, dropped, "failed drop", "done")
+	d.foundAfterCrash(node, kept, "failed drop", "failed")
+	d.foundAfterCrash(node, uncopied, "history resend", "unknown")
+	d.foundAfterCrash(node, moved, "inflight fail", "done")
 }

@@ -15,6 +15,8 @@ import (
 var (
 	ErrNoMember = errors.New("no queue has this member")
 	ErrState    = errors.New("nothing was changed")
+	// ErrUncommitted is returned if the wait for the mirror has ended first.
+	ErrUncommitted = errors.New("the change has not been committed yet, and may still be")
 )
 
 // Status is the state of one queue.
@@ -162,7 +164,7 @@ func (s *Set) order(ctx context.Context, id string, submit func(*queue, *groups.
 		return err
 	}
 	if err := s.journal.await(ctx, c); err != nil {
-		return fmt.Errorf("the change has not been committed yet, and may still be: %w", err)
+		return fmt.Errorf("%w: %w", ErrUncommitted, err)
 	}
 	return nil
 }

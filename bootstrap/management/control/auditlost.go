@@ -10,7 +10,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -42,21 +41,24 @@ func (s *historyHandler) completeAudit(ctx context.Context) {
 			hasRead = map[string]bool{term: err == nil}
 		}
 		if a, err := s.workingAdapter(); err == nil && len(open) > 0 {
-			open = s.resolve(ctx, a, open)
+			open = s.resolve(ctx, a, term, open)
 		}
 	}
 }
 
 // resolve records the results that can be found, and returns the messages whose results are still to come.
-func (s *historyHandler) resolve(ctx context.Context, a *adapter.Adapter, open []audit.Unresolved) (pending []audit.Unresolved) {
+func (s *historyHandler) resolve(ctx context.Context, a *adapter.Adapter, term string, open []audit.Unresolved) (pending []audit.Unresolved) {
 	states, err := s.statesOf(ctx, a, open)
 	if err != nil {
+		return open
+	}
+	if now, leads := s.Leads(); !leads || now != term { // an engine that has stopped lacks every message
 		return open
 	}
 	var results []audit.Result
 	for i, u := range open {
 		action := lostActionOf(u.Command)
-		outcome, detail := action.verdict(u, states[i])
+		outcome, detail := action.result(u, states[i])
 		if outcome == audit.UnderWay {
 			pending = append(pending, u)
 			continue
@@ -80,7 +82,7 @@ func (s *historyHandler) resolve(ctx context.Context, a *adapter.Adapter, open [
 // statesOf returns the state of the message that shows the result of each action. It reads the engine, then the mirror, and then the
 // history: a message that ends meanwhile is in each of them before it leaves the one before.
 func (s *historyHandler) statesOf(ctx context.Context, a *adapter.Adapter, open []audit.Unresolved) ([]messageState, error) {
-	states, ids, recordsAll := make([]messageState, len(open)), make([]string, len(open)), s.recordsAll()
+	states, ids := make([]messageState, len(open)), make([]string, len(open))
 	for i, u := range open {
 		ids[i] = u.MessageId
 		if u.Command == commandResend {
@@ -102,9 +104,9 @@ func (s *historyHandler) statesOf(ctx context.Context, a *adapter.Adapter, open 
 	for i, id := range ids {
 		m := &states[i]
 		m.hasMirror, m.isFinished, m.recorded = hasMirror, isFinished[id], ports.Outcome(summaries[id].GetOutcome())
-		m.isOnSameNode, m.isRecorded = open[i].Node == s.nodeID, recordsAll || summaries[id].GetWorkflow() != ""
+		m.isOnSameNode = open[i].Node == s.nodeID
 		if m.isFinished {
-			m.waiting = nil // the store has yet to remove it
+			m.waiting, m.isUnreadable = nil, false // the store has yet to remove it
 		}
 	}
 	return states, nil
@@ -119,9 +121,11 @@ func (s *historyHandler) engineState(ctx context.Context, a *adapter.Adapter, u 
 		return messageState{isInFlight: true}, nil
 	}
 	waiting, err := a.FailedMessage(ctx, id)
-	if err != nil { // it has ended, or cannot be read
-		m.hasMovedParts = u.Command == commandFail && hasMovedParts(ctx, a, id)
-		return m, nil
+	switch {
+	case errors.Is(err, ports.ErrNoSuchFailed):
+		return messageState{hasMovedParts: u.Command == commandFail && hasMovedParts(ctx, a, id)}, nil
+	case err != nil:
+		return messageState{isUnreadable: true}, ctx.Err()
 	}
 	if m.waiting = &waiting; u.Command == commandEdit && !waiting.Held {
 		m.payload, err = a.EditedPayload(ctx, id)
@@ -151,24 +155,12 @@ func hasMovedParts(ctx context.Context, a *adapter.Adapter, id string) bool {
 	})
 }
 
-// recordsAll reports whether the history gets the messages of all workflows.
-func (s *historyHandler) recordsAll() bool {
-	for _, c := range s.engine.Config().Channels {
-		for i := range c.Workflows {
-			if c.Workflows[i].History == spec.HistoryOff {
-				return false
-			}
-		}
-	}
-	return s.history != nil
-}
-
 // withDropEvidence adds what dropVerdict needs to the entry for the drop of a message.
 func withDropEvidence(ctx context.Context, a *adapter.Adapter, id string, entry *auditv1.Entry) *auditv1.Entry {
 	subject := entry.Messages[0]
 	if _, writer := a.Member(id); writer != "" {
 		subject.Evidence, subject.Hashes = auditID(writer), append(subject.Hashes, ports.ErasureHash(auditID(writer)))
-	} else if m, err := a.FailedMessage(ctx, id); err == nil {
+	} else if m, err := a.FailedMessage(ctx, id); err == nil && !m.Held { // a held message can end without an operator, or be lost with the mirror
 		if _, isRetriedLater := record.CutPostponed(m.Error); !isRetriedLater {
 			subject.Evidence = waitedForOperator
 		}

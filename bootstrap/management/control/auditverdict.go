@@ -40,9 +40,10 @@ type messageState struct {
 	isFinished bool
 	recorded   ports.Outcome
 
-	// These show which absences are evidence. isRecorded is set if the history would have an end on this master, and isOnSameNode if this
-	// node has the store of the one that has crashed.
-	hasMirror, isRecorded, isOnSameNode bool
+	// These show which absences are evidence. isOnSameNode is set if this node has the store of the one that has crashed.
+	hasMirror, isOnSameNode bool
+	// isUnreadable is set if the store cannot read the message. No other field is evidence then.
+	isUnreadable bool
 
 	// payload is set for an edit, hasMovedParts for inflight fail, and successor for a member that has become a message.
 	payload       []byte
@@ -56,6 +57,14 @@ type lostAction struct {
 	verdict func(audit.Unresolved, messageState) (outcome, detail string)
 	// event is added to the history of the message if the action is done. The history of a retry shows that anyway.
 	event string
+}
+
+// result is verdict, which it does not call without evidence.
+func (a lostAction) result(u audit.Unresolved, m messageState) (outcome, detail string) {
+	if m.isUnreadable {
+		return audit.Unknown, "the failed-message store cannot read it"
+	}
+	return a.verdict(u, m)
 }
 
 // lostActionOf returns the zero value for any other command.
@@ -127,9 +136,9 @@ func dropVerdict(u audit.Unresolved, m messageState) (outcome, detail string) {
 		return audit.Failed, notDropped + recordedAs(m.recorded)
 	case m.recorded == ports.OutcomeDropped, u.Evidence == waitedForOperator && isGone:
 		return audit.Done, "it was dropped"
-	case m.isFinished && m.isRecorded:
-		return audit.Done, "it ended before the crash; the record of its outcome was lost, so a receiver may have it"
-	case m.recorded == ports.OutcomeReturned && !m.isFinished:
+	case m.isFinished:
+		return audit.Unknown, "it has ended, but no record shows whether it was dropped or delivered"
+	case m.recorded == ports.OutcomeReturned:
 		return audit.Failed, notDropped + recordedAs(m.recorded)
 	}
 	return audit.Unknown, noEvidence

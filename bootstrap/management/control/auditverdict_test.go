@@ -18,11 +18,11 @@ func TestVerdictsNeedEvidence(t *testing.T) {
 		state             messageState
 		want              string
 	}{
-		"the next master has delivered it":      {commandDropInflight, "", messageState{isFinished: true, isRecorded: true, recorded: ports.OutcomeDelivered}, audit.Failed},
-		"it may have, without a history":        {commandDropInflight, "", messageState{isFinished: true}, audit.Unknown},
-		"it ended before the next master":       {commandDropInflight, "", messageState{isFinished: true, isRecorded: true}, audit.Done},
-		"it went back to its source":            {commandDropInflight, "", messageState{isRecorded: true, recorded: ports.OutcomeReturned}, audit.Failed},
-		"a member was delivered in a group":     {commandDropInflight, "writer", messageState{isFinished: true, isRecorded: true, successor: "group"}, audit.Failed},
+		"the next master has delivered it":      {commandDropInflight, "", messageState{isFinished: true, recorded: ports.OutcomeDelivered}, audit.Failed},
+		"the record of its end was lost":        {commandDropInflight, "", messageState{isFinished: true}, audit.Unknown},
+		"the store cannot read it":              {commandDropFailed, waitedForOperator, messageState{isOnSameNode: true, isUnreadable: true}, audit.Unknown},
+		"it went back to its source":            {commandDropInflight, "", messageState{recorded: ports.OutcomeReturned}, audit.Failed},
+		"a member was delivered in a group":     {commandDropInflight, "writer", messageState{isFinished: true, successor: "group"}, audit.Failed},
 		"only a drop could end it":              {commandDropFailed, waitedForOperator, messageState{isFinished: true}, audit.Done},
 		"the store of a single node lacks it":   {commandDropFailed, waitedForOperator, messageState{isOnSameNode: true}, audit.Done},
 		"only the crashed node had it":          {commandDropFailed, waitedForOperator, messageState{}, audit.Unknown},
@@ -36,7 +36,7 @@ func TestVerdictsNeedEvidence(t *testing.T) {
 		"a retry with options is still running": {commandRetry + " --all", "", messageState{isInFlight: true}, audit.UnderWay},
 	} {
 		u := audit.Unresolved{Command: test.command, Subject: &auditv1.Subject{MessageId: "m", Evidence: test.evidence}}
-		if got, detail := lostActionOf(test.command).verdict(u, test.state); got != test.want {
+		if got, detail := lostActionOf(test.command).result(u, test.state); got != test.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got, detail, test.want)
 		}
 	}

@@ -204,6 +204,8 @@ func (s *failedHandler) dropFailed(ctx context.Context, request *controlv1.DropF
 // failedError converts an error of the engine to a gRPC status.
 func failedError(err error) error {
 	switch {
+	case errors.Is(err, adapter.ErrInDoubt):
+		return unknownOutcome("%v", err)
 	case errors.Is(err, ports.ErrNoSuchFailed):
 		return status.Error(codes.NotFound, err.Error()+"; bootstrap failed list shows those that there are")
 	case isChanged(err):

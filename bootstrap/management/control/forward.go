@@ -69,6 +69,8 @@ func runOnMaster[Q, A proto.Message](ctx context.Context, s *router, command str
 		return none, status.FromContextError(ctx.Err()).Err()
 	case errors.Is(err, errAnswerLost):
 		return none, unknownOutcome("%s", Text(err.Error()))
+	case isChanged(err):
+		return none, status.Error(codes.Aborted, err.Error())
 	case err != nil:
 		return none, status.Errorf(codes.FailedPrecondition,
 			"only the master can do this, and that is %s; run there: bootstrap %s (it cannot be asked from here: %v); "+
@@ -265,6 +267,8 @@ func fromWorker[A proto.Message](ctx context.Context, s *router, command string,
 		return answer, status.FromContextError(ctx.Err()).Err()
 	case errors.Is(err, errAnswerLost):
 		return answer, unknownOutcome("%s", Text(err.Error()))
+	case isChanged(err):
+		return answer, status.Error(codes.Aborted, err.Error())
 	case err != nil:
 		return answer, status.Errorf(codes.FailedPrecondition, "this node is a worker, and no master has answered it; run on a node that is not a "+
 			"worker: bootstrap %s (%s)", command, Text(err.Error()))

@@ -39,6 +39,9 @@ func (s *router) forwardOnce(ctx context.Context, request proto.Message, send se
 	if _, err := send(ctx, 0, &emptypb.Empty{}); err != nil {
 		return nil, err
 	}
+	if err := s.checkForOlderMaster(ctx, request, send); err != nil {
+		return nil, err
+	}
 	response, err := send(ctx, key, request)
 	isAccepted := err == nil && response.Code == 0
 	if key != 0 && (isAccepted || err != nil && !s.trail.HasBegun(ctx)) {

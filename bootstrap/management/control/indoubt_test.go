@@ -1,7 +1,11 @@
 package control
 
 import (
+	"errors"
 	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -14,5 +18,17 @@ func TestDoubtIsAFieldAndNoPartOfTheError(t *testing.T) {
 	}
 	if mentions(&m, "edit") {
 		t.Error("a search matches the notice")
+	}
+}
+
+func TestChangeInDoubtIsNeitherRefusedNorDone(t *testing.T) {
+	doubt := errors.Join(adapter.ErrNotRunning, adapter.ErrInDoubt)
+	for _, err := range []error{inflightError(doubt), failedError(doubt)} {
+		if status.Code(err) != codes.DeadlineExceeded {
+			t.Errorf("got %v, want an unknown outcome", err)
+		}
+	}
+	if got := resultOf(0, doneWith(""), doubt); got.Outcome != string(adapter.RetryLeft) {
+		t.Errorf("the trail gets %v", got)
 	}
 }

@@ -508,6 +508,8 @@ func (s *inflightHandler) changeInflight(id string, waitNanos int64) (*adapter.A
 // inflightError converts an error of the engine to a gRPC status.
 func inflightError(err error) error {
 	switch {
+	case errors.Is(err, adapter.ErrInDoubt):
+		return unknownOutcome("%v", err)
 	case errors.Is(err, adapter.ErrNoSuchInFlight):
 		return status.Error(codes.NotFound, err.Error()+"; bootstrap inflight list shows those that there are")
 	case isChanged(err):

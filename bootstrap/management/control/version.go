@@ -143,5 +143,8 @@ func checkTerm(shown *clusterv1.Term, now cluster.Term) error {
 	if meant.Number == 0 || meant == now {
 		return nil
 	}
+	if now.IsZero() {
+		return status.Error(codes.Aborted, "nothing was done, because the master has changed since it was shown: no node leads now")
+	}
 	return status.Errorf(codes.Aborted, "nothing was done, because the master has changed since it was shown: its term is now %s", now)
 }
