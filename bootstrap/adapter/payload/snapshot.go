@@ -70,7 +70,7 @@ func (e *encoder) encode(s Snapshot, envelope *record.Envelope) (encoded []byte,
 		return s.encoded, nil
 	}
 	defer ports.Recover("encoding for the mirror", &err)
-	encodedEnvelope := e.envelopes.Encode(envelope)
+	encodedEnvelope := envelope.Encode()
 	encoded, err = e.Codec.MarshalUpTo(s.batches, e.format, math.MaxInt64, len(e.forOnError)+len(encodedEnvelope)+framing)
 	return e.complete(encoded, e.forOnError, encodedEnvelope), err
 }
@@ -80,7 +80,7 @@ func (e *encoder) encode(s Snapshot, envelope *record.Envelope) (encoded []byte,
 func (e *encoder) encodeResult(batches []ports.Batch, envelope *record.Envelope, original []byte, awaited bool) (s Snapshot, err error) {
 	defer ports.Recover("encoding for the mirror", &err)
 	envelope.HasOriginal = original != nil
-	encodedEnvelope := e.envelopes.Encode(envelope)
+	encodedEnvelope := envelope.Encode()
 	room := cmp.Or(e.Limit, math.MaxInt64) - int64(len(e.forOnError)+len(encodedEnvelope))
 	if awaited && len(envelope.Uncaught) > 0 { // complete leaves those out if necessary
 		room += int64(len(encodedEnvelope) - len(envelope.WithoutUncaught().Encode()))
