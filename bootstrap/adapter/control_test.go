@@ -297,6 +297,10 @@ func TestBrokenConsumerIsRestarted(t *testing.T) {
 		if s := a.Status().Workflows[0]; s.State != adapter.StateRestarting || s.LastError != "broken pipe" {
 			t.Errorf("%+v", s)
 		}
+		_, err := a.PlanCopy(t.Context(), adapter.Original{MessageID: "earlier", Workflow: "w"})
+		if err == nil || !strings.Contains(err.Error(), "will restart automatically") {
+			t.Errorf("an operator's copy during the restart: %v", err)
+		}
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if s := a.Status().Workflows[0]; s.State != adapter.StateStarted || s.Restarts != 2 || !w.done["m"] {

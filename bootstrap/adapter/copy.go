@@ -90,7 +90,7 @@ func (a *Adapter) Resend(ctx context.Context, o Original, id string) error {
 // planCopy decides how a copy begins. The caller holds the lifecycle lock.
 func (r *run) planCopy(o Original) (c plannedCopy, err error) {
 	if c.loop = r.loopOf(o.Workflow); c.loop == nil {
-		return c, fmt.Errorf("workflow %s does not run: start it, then try again", o.Workflow)
+		return c, r.notRunning(o.Workflow)
 	}
 	w := c.loop.Workflow
 	if origin := r.adapter.changeOrigin(w.Config, o.Payload); origin != "" {

@@ -262,7 +262,7 @@ func (r *run) prepareRetry(ctx context.Context, m reserved, choice recovery.Choi
 	l := r.loopOf(m.WorkflowID)
 	switch {
 	case l == nil && r.adapter.unit(m.WorkflowID) != nil:
-		return nil, fmt.Errorf("workflow %s does not run: start it, then try again", m.WorkflowID)
+		return nil, r.notRunning(m.WorkflowID)
 	case l == nil:
 		return nil, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", m.WorkflowID)
 	}

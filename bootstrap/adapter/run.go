@@ -124,6 +124,14 @@ func (r *run) loopOf(workflow string) *worker.Loop {
 	return nil
 }
 
+// notRunning returns the error of an operator's action that needs a workflow for which loopOf is nil.
+func (r *run) notRunning(workflow string) error {
+	if u := r.adapter.unit(workflow); u != nil && State(u.state.Load()) == StateRestarting {
+		return fmt.Errorf("workflow %s has failed and will restart automatically: try again when it runs", workflow)
+	}
+	return fmt.Errorf("workflow %s does not run: start it, then try again", workflow)
+}
+
 // checkEnd closes the adapter's done if all workflows have come to the end of their input. It does not once receiving has ended,
 // because messages may have been left then.
 func (r *run) checkEnd() {
