@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -165,7 +165,7 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 		return nil, err
 	}
 	s.logCommand(request.Who, "history resend "+loggedID(request.MessageId))
-	entry, id := s.messageChange(ctx, request.Who, commandResend, request.MessageId, ""), uuid.NewString()
+	entry, id := s.messageChange(ctx, request.Who, commandResend, request.MessageId, ""), uuid.NewV4().String()
 	entry.Messages[0].Evidence = id
 	audited := s.auditMessages(ctx, entry)
 	if err := cmp.Or(concurrent, copyRefusal(plan, request)); err != nil {
