@@ -20,6 +20,7 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/understudy-ha/understudy/internal/logid"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 	"github.com/understudy-ha/understudy/test/testserver"
 )
@@ -92,6 +93,21 @@ func (s *statusTable) arrivals() []payment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.arrived)
+}
+
+// loggedID returns the id of the message that has brought a round of a payment, as the log shows it. A key is an id, a dot and a digest.
+func (s *statusTable) loggedID(sent payment) string {
+	s.t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p, key := range s.keys {
+		if p.ID == sent.ID && p.Round == sent.Round {
+			id, _, _ := strings.CutLast(key, ".")
+			return logid.Of(id)
+		}
+	}
+	s.t.Fatalf("%v has not arrived", sent)
+	return ""
 }
 
 // exec reports whether the statement has changed a row.
@@ -182,7 +198,7 @@ func TestOwnersChangeWins(t *testing.T) {
 			t.Errorf("only %v are still cancelled", cancelled)
 		}
 	}
-	o.await("history show "+o.find(o.node.Log.String(), `e2e/[^ "]*@2000-\w+`), "withdrawn in its table")
+	o.await("history show "+o.find(o.node.Log.String(), s.loggedID(payment{ID: 2000})), "withdrawn in its table")
 
 	s.stall(1, 1)
 	s.exec("update payments set amount = 33 where id = 1")
@@ -329,7 +345,7 @@ func (k *clerk) judge(c *cluster.Cluster) {
 			}
 		}
 		for _, p := range late {
-			if !strings.Contains(reports, fmt.Sprintf("@%d-", p.ID)) {
+			if !strings.Contains(reports, s.loggedID(p)) {
 				return fmt.Errorf("%v is not", p)
 			}
 		}
