@@ -78,6 +78,8 @@ type Answer struct {
 	TakesTail bool
 	// TakesGroups is set by a transport that can carry Batch.Groups to this standby.
 	TakesGroups bool
+	// TakesPreloads is set by PreloadPeers if this standby understands them, and Batch.Preloaded.
+	TakesPreloads bool
 }
 
 // Batch is a consecutive part of the log. An empty Batch is a heartbeat.
@@ -85,6 +87,8 @@ type Batch struct {
 	// Groups is used with Parts.Groups and Answer.TakesGroups. Otherwise Entries has their operations.
 	Groups  []*loggroup.Group
 	Entries []ledger.LogEntry
+	// Preloaded, unless 0, is the id of a preload. Groups then has one change, whose empty payload stands for the preloaded one.
+	Preloaded uint64
 	// Member is set if commits wait for the receiving standby.
 	Member bool
 	// Committed is the position that every in-sync standby has reached. It is sent only to members of the in-sync set.

@@ -17,6 +17,16 @@ func (r *Replicator) Table() ledger.Chunk {
 	return all
 }
 
+// Preloads returns how many preloads this standby holds.
+func (r *Replicator) Preloads() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.following.session == nil {
+		return 0
+	}
+	return len(r.following.session.preloads)
+}
+
 // Payload returns that of a message in flight.
 func (r *Replicator) Payload(messageID string) []byte {
 	r.mu.Lock()

@@ -59,10 +59,14 @@ type link struct {
 
 // lane is the state of a link's current stream.
 type lane struct {
+	// ctx ends with the stream.
+	ctx    context.Context
 	cancel context.CancelCauseFunc
 	out    Stream
 	// takesGroups is set if the standby gets Batch.Groups.
 	takesGroups bool
+	// preloads has the payloads that the standby holds for this stream. It is nil if the standby takes none.
+	preloads map[uint64]preloaded
 	// tail is nil unless it has yet to be sent in place of a snapshot.
 	tail []ledger.LogEntry
 	// beganWithTail is set if the standby lacked only the last entries of the previous term, which is usual after a crash.
@@ -278,8 +282,11 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 		k.beginStreamLocked(answer.Position, nil)
 		k.r.reviewLocked(k.masterState)
 	}
-	k.stream.cancel, k.stream.out = cancel, stream
+	k.stream.ctx, k.stream.cancel, k.stream.out = ctx, cancel, stream
 	k.stream.takesGroups = answer.TakesGroups && k.r.groups
+	if k.stream.takesGroups && answer.TakesPreloads {
+		k.stream.preloads = map[uint64]preloaded{}
+	}
 	k.endIfBarredLocked() // it may have been barred since the hello
 	if !k.progress.foreign {
 		k.noteReturnLocked()

@@ -238,7 +238,7 @@ func (k *link) takeLocked(b *Batch) int {
 	}
 	groups, size := k.progress.take(&k.masterState.log, limit)
 	if k.stream.takesGroups {
-		b.Groups = groups
+		b.Groups, b.Preloaded = k.stream.withoutPreloaded(groups)
 	} else {
 		b.Entries = loggroup.AppendEntries(b.Entries, groups)
 	}
@@ -248,7 +248,7 @@ func (k *link) takeLocked(b *Batch) int {
 // release drops the log from a batch that has been sent.
 func (b *Batch) release() {
 	clear(b.Entries)
-	b.Groups = nil
+	b.Groups, b.Preloaded = nil, 0
 }
 
 // receive is the receiving half of a stream.

@@ -54,6 +54,9 @@ type diskStore struct {
 	full  atomic.Bool
 	// stuck: a write does not return. hung: that is known.
 	stuck, hung atomic.Bool
+	// preloadStuck keeps Preload from returning. preloads counts those that are not discarded.
+	preloadStuck atomic.Bool
+	preloads     atomic.Int64
 }
 
 var errFull = errors.New("no space left in /the/path")
@@ -97,6 +100,18 @@ func (s *diskStore) Append(changes []ledger.Change) error {
 			d.position = c.Position
 		}
 	})
+}
+
+// Preload implements cachesync.PreloadStore.
+func (s *diskStore) Preload(string, []byte) (discard func(), err error) {
+	for s.preloadStuck.Load() && !s.dead.Load() {
+		time.Sleep(time.Millisecond)
+	}
+	if s.full.Load() {
+		return nil, errFull
+	}
+	s.preloads.Add(1)
+	return func() { s.preloads.Add(-1) }, nil
 }
 
 // Replace implements cachesync.Store.

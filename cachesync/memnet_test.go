@@ -1,6 +1,7 @@
 package cachesync_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,11 @@ type network struct {
 	// noTails is a transport that cannot carry tails. chunks counts the parts of snapshots that were sent.
 	noTails bool
 	chunks  atomic.Int64
+	// withoutPreloads is a node of an earlier release. preloaded counts the batches that have named a preload.
+	withoutPreloads string
+	preloaded       atomic.Int64
+	// losesPreloads breaks the connections of some preloads soon after their acknowledgement.
+	losesPreloads bool
 
 	t      *testing.T
 	config cachesync.Config
@@ -378,11 +384,44 @@ func (p *node) Replicate(ctx context.Context, peer string, hello cachesync.Hello
 	p.net.breaks = append(p.net.breaks, cancel)
 	p.net.mu.Unlock()
 	answer := session.Answer()
-	answer.TakesGroups = peer != p.net.withoutGroups
+	answer.TakesGroups, answer.TakesPreloads = peer != p.net.withoutGroups, peer != p.net.withoutPreloads
 	if p.net.mutant == noPull || p.net.noTails {
 		answer.Tail, answer.TakesTail = nil, false
 	}
 	return s, answer, nil
+}
+
+// SendPreload implements cachesync.PreloadPeers.
+func (p *node) SendPreload(ctx context.Context, peer string, header cachesync.PreloadHeader, body ...[]byte) error {
+	to, err := p.net.find(peer)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := together(ctx, p.life, to.life)
+	p.net.mu.Lock()
+	isLost := p.net.losesPreloads && p.net.random.IntN(8) == 0
+	p.net.mu.Unlock()
+	if err := p.net.pass(ctx, p.id, peer); err != nil {
+		return err
+	}
+	accepted := make(chan error, 1)
+	p.net.straggling.Go(func() {
+		release, err := to.AcceptPreload(header, bytes.NewReader(slices.Concat(body...)))
+		accepted <- err
+		if err == nil {
+			<-ctx.Done()
+			release()
+		}
+	})
+	select {
+	case err = <-accepted:
+	case <-ctx.Done():
+	}
+	err = errors.Join(err, p.net.pass(ctx, peer, p.id))
+	if isLost {
+		cancel()
+	}
+	return err
 }
 
 // Pull implements cachesync.Peers.

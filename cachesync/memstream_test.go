@@ -177,6 +177,9 @@ func (s *memStream) SendBatch(b *cachesync.Batch) error {
 	batch := *b
 	batch.Groups, batch.Entries = throughWire(b)
 	s.net.groups.Add(int64(len(b.Groups)))
+	if b.Preloaded != 0 {
+		s.net.preloaded.Add(1)
+	}
 	size := 0
 	for _, e := range entriesOf(b) {
 		size += e.Size()

@@ -20,6 +20,8 @@ type Session struct {
 	restorer *ledger.Restorer // collects the parts of a snapshot; nil between snapshots
 	// answered is when this node acknowledged the last message, or a little earlier.
 	answered time.Time
+	// preloads has the payloads that the master has sent before their commits, by id. It is guarded by Replicator.mu.
+	preloads map[uint64][]byte
 }
 
 // Accept answers a master's hello with a session, which replaces any older one, or with a *RefusedError if this node has seen a higher
@@ -57,6 +59,7 @@ func (r *Replicator) Accept(hello Hello) (*Session, error) {
 		r.following = following{master: hello.Node, term: hello.Term, complete: r.following.complete}
 	}
 	s := &Session{r: r, hello: hello, answer: Answer{Position: r.table.Position(), Record: r.promise.Record}, answered: r.now()}
+	s.preloads = map[uint64][]byte{}
 	s.answer.Summary = r.summaryLocked()
 	s.answer.Tail, s.answer.TakesTail = r.tail.between(hello.Position, s.answer.Position), true
 	r.following.session = s
@@ -167,7 +170,11 @@ func (s *Session) Batch(b *Batch) (cluster.Position, error) {
 		}
 		return s.storedLocked()
 	}
-	if err := s.r.applyLocked(append(asGroups(b.Entries), b.Groups...), s.hello.Term); err != nil {
+	groups, err := s.withPreloadedLocked(b)
+	if err != nil {
+		return cluster.Position{}, err
+	}
+	if err := s.r.applyLocked(append(asGroups(b.Entries), groups...), s.hello.Term); err != nil {
 		return cluster.Position{}, err
 	}
 	s.r.tail.log.dropTo(b.Committed.Index)

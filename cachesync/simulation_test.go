@@ -1,6 +1,7 @@
 package cachesync_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"flag"
 	"fmt"
@@ -55,6 +56,9 @@ func onlyInFull(t *testing.T) {
 	}
 }
 
+// simulatedBatch is the size of a batch. A larger payload is preloaded.
+const simulatedBatch = 2000
+
 // seeds runs a schedule for many seeds, each in its own bubble.
 func seeds(t *testing.T, schedule func(t *testing.T, w *world)) {
 	first, last := uint64(1), seedCount()
@@ -65,10 +69,11 @@ func seeds(t *testing.T, schedule func(t *testing.T, w *world)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &world{
-					network: newNetwork(t, seed, func(c *cachesync.Config) { c.MessageBytes = 2000 }), random: rand.New(rand.NewPCG(seed, 99)), ids: []string{"a", "b", "c", "d"},
+					network: newNetwork(t, seed, func(c *cachesync.Config) { c.MessageBytes = simulatedBatch }), random: rand.New(rand.NewPCG(seed, 99)), ids: []string{"a", "b", "c", "d"},
 					committed: make(map[string]bool), ending: make(map[string]bool), open: make(map[string]int),
 				}
 				w.delay = time.Duration(1+w.random.IntN(20)) * time.Millisecond
+				w.losesPreloads = seed%2 == 0
 				defer w.stop()
 				schedule(t, w)
 			})
@@ -100,6 +105,9 @@ func (w *world) write() {
 				op.Payload = resultWithOriginal(p.Payload(op.MessageID))
 			}
 		} else {
+			if w.next%6 == 0 {
+				op.Payload = bytes.Repeat([]byte(op.MessageID), simulatedBatch)
+			}
 			w.next++
 		}
 		if op.Kind == cluster.OpDone || op.Kind == cluster.OpReleased {
@@ -109,16 +117,30 @@ func (w *world) write() {
 		w.open[op.MessageID]++
 		number := w.number
 		w.mu.Unlock()
-		group = append(group, op)
-		if left == 1 || w.random.IntN(3) == 0 {
+		if len(op.Payload) > simulatedBatch {
+			go w.preloadAndCommit(p, number, op)
+		} else {
+			group = append(group, op)
+		}
+		if len(group) > 0 && (left == 1 || w.random.IntN(3) == 0) {
 			w.commit(p, number, group)
 			group = nil
 		}
 	}
 }
 
-func (w *world) commit(p *node, number uint64, group []cluster.Op) {
+// preloadAndCommit returns when the change is settled. Other changes and faults overtake it.
+func (w *world) preloadAndCommit(p *node, number uint64, op cluster.Op) {
+	release := p.Preload(p.life, term(number, p.id), op)
+	defer release()
+	<-w.commit(p, number, []cluster.Op{op})
+}
+
+// commit returns a channel that is closed when the group is settled.
+func (w *world) commit(p *node, number uint64, group []cluster.Op) <-chan struct{} {
+	settled := make(chan struct{})
 	p.CommitGroup(term(number, p.id), changesOf(group), func(outcomes []logentry.Outcome) {
+		defer close(settled)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for i, op := range group {
@@ -130,6 +152,7 @@ func (w *world) commit(p *node, number uint64, group []cluster.Op) {
 			}
 		}
 	})
+	return settled
 }
 
 // nextTerm counts; commits of an older term are not remembered any more.
@@ -210,6 +233,9 @@ func (w *world) settleDown() {
 		w.t.Fatalf("the master says %+v with %d nodes", want, len(w.nodes))
 	}
 	for _, p := range w.nodes {
+		if left := p.Preloads(); left > 0 {
+			w.t.Errorf("%s still holds %d preloads", p.id, left)
+		}
 		if s := p.State(); p != w.master && (!s.InSync || s.Position != want.Position || p.Status().Master != w.master.id) {
 			w.t.Fatalf("%s says %+v, the master %+v", p.id, s, want)
 		}

@@ -81,7 +81,7 @@ func (h *Hub) greet(s *stream, hello cachesync.Hello) (cachesync.Answer, error) 
 	return cachesync.Answer{
 		Position: clusterproto.ToPosition(reply.GetPosition()), Record: translate.ToRecord(reply.GetInSyncSet()),
 		Tail: tailFromProto(reply.GetTail()), TakesTail: reply.GetTakesTail(), TakesGroups: reply.GetTakesGroups(),
-		Summary: translate.ToSummary(reply.GetSummary()),
+		TakesPreloads: reply.GetTakesPreloads(), Summary: translate.ToSummary(reply.GetSummary()),
 	}, nil
 }
 

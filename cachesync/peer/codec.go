@@ -19,7 +19,7 @@ type batchEncoder struct {
 }
 
 func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
-	e.batch.FirstIndex = 0
+	e.batch.FirstIndex, e.batch.Preloaded = 0, b.Preloaded
 	if len(b.Entries) > 0 {
 		e.batch.FirstIndex = b.Entries[0].Position.Index
 		e.setEntries(b.Entries)
@@ -55,7 +55,7 @@ func (e *batchEncoder) setEntries(entries []ledger.LogEntry) {
 func (e *batchEncoder) release() { e.batch.Entries, e.batch.Groups = nil, nil }
 
 func batchFromProto(from *mirrorv1.Batch, term cluster.Term) (*cachesync.Batch, error) {
-	b := &cachesync.Batch{Member: from.Committed != nil, Committed: clusterproto.ToPosition(from.Committed)}
+	b := &cachesync.Batch{Member: from.Committed != nil, Committed: clusterproto.ToPosition(from.Committed), Preloaded: from.Preloaded}
 	if from.InSyncSet != nil {
 		record := translate.ToRecord(from.InSyncSet)
 		b.Record = &record

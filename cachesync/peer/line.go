@@ -26,12 +26,26 @@ const deadPeerTimeout = 16 * time.Second
 
 // openLine dials a peer and sends the hello.
 func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (cachesync.Stream, cachesync.Answer, error) {
+	s, err := h.dialLine(ctx, r)
+	if err != nil {
+		return nil, cachesync.Answer{}, err
+	}
+	answer, err := h.greet(s, hello)
+	if err != nil {
+		_ = s.call.raw.Close()
+		return nil, cachesync.Answer{}, err
+	}
+	return s, answer, nil
+}
+
+// dialLine connects to a peer. The line ends with ctx.
+func (h *Hub) dialLine(ctx context.Context, r *remote) (*stream, error) {
 	raw, err := (&net.Dialer{KeepAliveConfig: keepAlive, Control: oserr.RefusePromptly}).DialContext(ctx, "tcp", r.address)
 	if err != nil {
 		if oserr.Refused(err) {
 			err = fmt.Errorf("%w: %w", cachesync.ErrGone, err)
 		}
-		return nil, cachesync.Answer{}, fmt.Errorf("replicate to %s: %w", r.id, err)
+		return nil, fmt.Errorf("replicate to %s: %w", r.id, err)
 	}
 	if h.identity != nil {
 		raw = releasing{raw, h.identity.closeAtRevocation(raw)}
@@ -48,23 +62,18 @@ func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (c
 			} else if !cutOff(err) {
 				h.turnAway(h.identity.authError(raw, err))
 			}
-			return nil, cachesync.Answer{}, fmt.Errorf("replicate to %s: %w", r.id, err)
+			return nil, fmt.Errorf("replicate to %s: %w", r.id, err)
 		}
 		r.stalledHandshakes.Store(0)
 		conn = secured
 	}
-	s := &stream{peer: r.id, call: &lineCall{frames: newFrames(conn), first: linePreface}}
-	answer, err := h.greet(s, hello)
-	if err != nil {
-		_ = raw.Close()
-		return nil, cachesync.Answer{}, err
-	}
-	return s, answer, nil
+	return &stream{peer: r.id, call: &lineCall{frames: newFrames(conn), raw: raw, first: linePreface}}, nil
 }
 
 // lineCall is the master's end of a line.
 type lineCall struct {
 	*frames
+	raw   net.Conn
 	first string // the preface, until it has been sent with the first message
 }
 

@@ -46,11 +46,14 @@ func newServer(s *service) *grpc.Server {
 	return server
 }
 
-// replicate follows a master until its stream ends.
+// replicate follows a master until its stream ends, unless the line is that of a preload.
 func (s *service) replicate(call *lineServe) error {
 	request, err := call.Recv()
 	if err != nil {
 		return err
+	}
+	if preload := request.GetPreload(); preload != nil {
+		return s.holdPreload(call, preload)
 	}
 	hello := request.GetHello()
 	if hello == nil {
@@ -64,7 +67,8 @@ func (s *service) replicate(call *lineServe) error {
 	defer session.Close()
 	err = call.Send(&mirrorv1.ReplicateResponse{Body: &mirrorv1.ReplicateResponse_Hello{Hello: &mirrorv1.HelloReply{
 		NodeId: s.hub.config.NodeID, Position: session.Answer().Position.Proto(), InSyncSet: translate.FromRecord(session.Answer().Record),
-		Tail: tailToProto(session.Answer().Tail), TakesTail: true, TakesGroups: true, Summary: translate.FromSummary(session.Answer().Summary),
+		Tail: tailToProto(session.Answer().Tail), TakesTail: true, TakesGroups: true, TakesPreloads: true,
+		Summary: translate.FromSummary(session.Answer().Summary),
 	}}})
 	if err != nil {
 		return err

@@ -1,6 +1,8 @@
 package store_test
 
 import (
+	"slices"
+
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/store"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -27,6 +29,22 @@ func (c *commit) add(table *ledger.Table, at cluster.Position, op cluster.Op) er
 	last := len(c.terms) - 1
 	c.terms[last], c.changes = append(c.terms[last], e), append(c.changes, table.Changed(&op))
 	return nil
+}
+
+// preloadAndAppendTo first preloads every payload, and one that is never committed.
+func (c *commit) preloadAndAppendTo(s *store.Store) error {
+	abandoned := ledger.Change{MessageID: "abandoned", Payload: true, Entry: &cluster.Entry{Payload: abandonedPayload()}}
+	for _, change := range append(slices.Clone(c.changes), abandoned) {
+		if !change.Payload {
+			continue
+		}
+		discard, err := s.Preload(change.MessageID, change.Entry.Payload)
+		if err != nil {
+			return err
+		}
+		defer discard()
+	}
+	return c.appendTo(s)
 }
 
 func (c *commit) appendTo(s *store.Store) error {

@@ -68,12 +68,14 @@ func (p *filedPayload) originalIn(next []byte) (file *mirrorv1.StoredFile, at ui
 
 // payloadFiles keeps each large payload in a file, where it is written once and not compressed. A file is durable before the record that
 // names it, and is removed only when the deletion of that record is durable. So a crash can leave a file without a record, which the next
-// Load removes, but no record without its file.
+// Load removes, but no record without its file. Store.Preload writes such a file ahead of its change.
 type payloadFiles struct {
 	disk *disk
 	// least is Options.FileBytes.
 	least   int
 	allowed atomic.Bool
+	// preloads are the files that no record names yet.
+	preloads preloads
 
 	// The fields below are guarded by Store.writing.
 
@@ -102,38 +104,52 @@ func extendChecksum(before uint32, data []byte) uint32 {
 	return crc32.Update(before, crc32.MakeTable(crc32.Castagnoli), data)
 }
 
-// put writes a payload that replaces old, which may be nil. It does not write an original that a file has already.
-func (f *payloadFiles) put(payload []byte, old *filedPayload) (*filedPayload, error) {
-	original, at := old.originalIn(payload)
-	file, err := f.write(payload[:at], payload[at+original.GetSize():])
-	return &filedPayload{record: &mirrorv1.StoredPayload{File: file, Original: original, OriginalAt: at}, content: payload}, err
-}
-
-// write creates a file. It is durable after sync.
-func (f *payloadFiles) write(before, after []byte) (*mirrorv1.StoredFile, error) {
+// put returns the files of a payload that replaces old, which may be nil. It writes a file unless one was preloaded. That file is durable
+// after sync.
+func (f *payloadFiles) put(id string, payload []byte, old *filedPayload) (*filedPayload, error) {
 	if !f.marked {
 		if err := f.disk.addMarker(filesMarker); err != nil {
 			return nil, err
 		}
 		f.marked = true
 	}
-	ref := &mirrorv1.StoredFile{Name: rand.Uint64(), Size: uint64(len(before) + len(after))}
-	file, err := f.disk.Create(f.disk.PathJoin(f.disk.path, fileName(ref)), vfs.WriteCategoryUnspecified)
+	f.unsynced = true
+	if preloaded := f.preloads.take(id, payload, old); preloaded != nil {
+		return preloaded, nil
+	}
+	filed := newFiledPayload(payload, old)
+	file, err := f.disk.Create(f.path(filed.record.GetFile()), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
-	f.unsynced = true
+	return filed, filed.writeTo(file)
+}
+
+func (f *payloadFiles) path(ref *mirrorv1.StoredFile) string {
+	return f.disk.PathJoin(f.disk.path, fileName(ref))
+}
+
+// newFiledPayload names a new file for a payload that replaces old, which may be nil. The file leaves out an original that old has.
+func newFiledPayload(payload []byte, old *filedPayload) *filedPayload {
+	original, at := old.originalIn(payload)
+	file := &mirrorv1.StoredFile{Name: rand.Uint64(), Size: uint64(len(payload)) - original.GetSize()}
+	return &filedPayload{record: &mirrorv1.StoredPayload{File: file, Original: original, OriginalAt: at}, content: payload}
+}
+
+// writeTo fills, syncs and closes the new file, and sets its checksum.
+func (p *filedPayload) writeTo(file vfs.File) error {
+	ref, at := p.record.GetFile(), p.record.GetOriginalAt()
 	buffer := make([]byte, min(ref.Size, copyBytes)) // a vfs.File may change what it is given
-	for _, part := range [...][]byte{before, after} {
+	for _, part := range [...][]byte{p.content[:at], p.content[at+p.record.GetOriginal().GetSize():]} {
 		for piece := range slices.Chunk(part, copyBytes) {
 			copied := buffer[:copy(buffer, piece)]
 			ref.Checksum = extendChecksum(ref.Checksum, copied)
 			if _, err := file.Write(copied); err != nil {
-				return nil, errors.Join(err, file.Close())
+				return errors.Join(err, file.Close())
 			}
 		}
 	}
-	return ref, errors.Join(file.Sync(), file.Close())
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // sync makes the names of the new files durable.
@@ -165,7 +181,7 @@ func (f *payloadFiles) load(p *filedPayload) (err error) {
 // read returns the content of a file, or an error if it is not what was written.
 func (f *payloadFiles) read(ref *mirrorv1.StoredFile) ([]byte, error) {
 	name := fileName(ref)
-	file, err := f.disk.Open(f.disk.PathJoin(f.disk.path, name))
+	file, err := f.disk.Open(f.path(ref))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the file %s is missing", name)
 	}
@@ -231,7 +247,7 @@ func (f *payloadFiles) removeOthers(refs fileRefs) error {
 // remove only logs a failure, because the next Load tries again.
 func (f *payloadFiles) remove(name string) {
 	path := f.disk.PathJoin(f.disk.path, name)
-	if err := f.disk.timed(func() error { return f.disk.Remove(path) }); err != nil {
+	if err := f.disk.timed(func() error { return f.disk.Remove(path) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.disk.log.Warn("mirror: could not remove a file that is no longer needed", "path", path, "error", err)
 	}
 }

@@ -63,7 +63,11 @@ func (h *history) work(t *testing.T, s *store.Store, seed uint64, groups int) {
 		} else {
 			changes := w.group(t, 1+w.random.IntN(4))
 			h.begin(contents(w.table))
-			err = changes.appendTo(s)
+			if i%4 == 0 {
+				err = changes.preloadAndAppendTo(s)
+			} else {
+				err = changes.appendTo(s)
+			}
 		}
 		if err != nil {
 			t.Error(err)
@@ -132,6 +136,7 @@ func losePowerAtAnyOperation(t *testing.T, tryOpen func(vfs.FS) (*store.Store, e
 			t.Fatalf("%s: state %d was acknowledged, %d is found:\n%+v", c.what, c.acked, at, contents(table))
 		}
 		expectMarkerWithFiles(t, c.fs)
+		expectNoPreloads(t, c.fs)
 		closeStore(t, s)
 	}
 }

@@ -393,7 +393,7 @@ func (s *Store) putPayload(batch *pebble.Batch, generation uint64, refs fileRefs
 	case !s.files.takes(message.entry.Payload):
 		return errors.Join(s.dropFiles(batch, generation, refs, id), batch.Set(s.scratch.text(keyPayload, generation, id), message.entry.Payload, nil))
 	}
-	filed, err := s.files.put(message.entry.Payload, refs[id])
+	filed, err := s.files.put(id, message.entry.Payload, refs[id])
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 // serveCommits is the plugin's side of the stream of commits: changes go to the mirror in the order of the
 // stream, and answers go back in the order in which they are settled.
-func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, to CacheSync) error {
+func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, to CacheSync, preloaded *preloads) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	out := &answers{wake: make(chan struct{}, 1)}
 	var sending sync.WaitGroup
@@ -26,6 +26,9 @@ func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, to CacheSync
 			return nil
 		}
 		if err != nil {
+			return err
+		}
+		if err := preloaded.insert(r); err != nil {
 			return err
 		}
 		group, err := groupOf(r)

@@ -34,6 +34,8 @@ func (p *cacheSyncPlugin) GRPCClient(ctx context.Context, _ *plugin.GRPCBroker, 
 type cacheSyncServer struct {
 	cachesyncv1.UnimplementedCacheSyncServiceServer
 	impl CacheSync
+	// preloads has the payloads of the open calls of Preload.
+	preloads preloads
 }
 
 func (s *cacheSyncServer) Configure(ctx context.Context, r *cachesyncv1.ConfigureRequest) (*cachesyncv1.ConfigureResponse, error) {
@@ -108,7 +110,7 @@ func (s *cacheSyncServer) Recorded(ctx context.Context, r *cachesyncv1.RecordedR
 }
 
 func (s *cacheSyncServer) Commit(stream cachesyncv1.CacheSyncService_CommitServer) error {
-	return serveCommits(stream, s.impl)
+	return serveCommits(stream, s.impl, &s.preloads)
 }
 
 func (s *cacheSyncServer) Watch(_ *cachesyncv1.WatchRequest, stream cachesyncv1.CacheSyncService_WatchServer) error {

@@ -42,13 +42,15 @@ type commits struct {
 
 	// takesGroups and takesPacked are set once the plugin has reported that it does.
 	takesGroups, takesPacked atomic.Bool
+	// preloader sends the large payloads.
+	preloader *preloader
 
 	running sync.WaitGroup // receivers, and sends that nobody waits for
 }
 
 func newCommits(ctx context.Context, rpc cachesyncv1.CacheSyncServiceClient, plugin string) *commits {
 	life, end := context.WithCancel(ctx)
-	return &commits{life: life, end: end, plugin: plugin, rpc: rpc, turn: make(chan struct{}, 1)}
+	return &commits{life: life, end: end, plugin: plugin, rpc: rpc, turn: make(chan struct{}, 1), preloader: newPreloader(life, rpc)}
 }
 
 // commitStream is one gRPC stream and what is unanswered on it.
@@ -93,7 +95,9 @@ func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, sett
 	}
 	op.Reason = strings.ToValidUTF8(op.Reason, "\uFFFD")
 	request := toCommitRequest(op)
-	request.Term, request.Quiet = term.Proto(), settle == nil
+	request.Term = term.Proto()
+	settle = c.preloader.movePayload(ctx, request, settle)
+	request.Quiet = settle == nil
 	var answer func(*cachesyncv1.CommitResponse, error)
 	if settle != nil {
 		answer = func(r *cachesyncv1.CommitResponse, err error) {
@@ -104,7 +108,7 @@ func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, sett
 			settle(c.outcome(r.GetResult(), r.GetError()))
 		}
 	}
-	if err := c.send(ctx, request, int64(len(op.Payload)+entryOverhead), answer); err != nil && settle != nil {
+	if err := c.send(ctx, request, int64(len(request.GetOp().GetPayload())+entryOverhead), answer); err != nil && settle != nil {
 		settle(0, err)
 	}
 }

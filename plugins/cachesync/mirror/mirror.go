@@ -312,6 +312,15 @@ func (m *mirror) CommitGroup(term contract.Term, changes []logentry.Entry, settl
 	r.replicator.CommitGroup(term, changes, settle)
 }
 
+// Preload implements contract.Preloader.
+func (m *mirror) Preload(ctx context.Context, term contract.Term, op contract.Op) (release func()) {
+	r, err := m.current()
+	if err != nil {
+		return func() {} // the commit reports the error
+	}
+	return r.replicator.Preload(ctx, term, op)
+}
+
 // Bar implements contract.NodeBarrer.
 func (m *mirror) Bar(_ context.Context, barred contract.Barred) error {
 	r, err := m.current()

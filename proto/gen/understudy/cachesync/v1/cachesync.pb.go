@@ -1860,7 +1860,9 @@ type CommitRequest struct {
 	// after a response with takes_groups.
 	Group []*v11.Op `protobuf:"bytes,6,rep,name=group,proto3" json:"group,omitempty"`
 	// In place of group, after a response with takes_packed. It has no excerpts.
-	Packed        *v11.Group `protobuf:"bytes,7,opt,name=packed,proto3" json:"packed,omitempty"`
+	Packed *v11.Group `protobuf:"bytes,7,opt,name=packed,proto3" json:"packed,omitempty"`
+	// Unless 0, the id of a PreloadResponse. That payload takes the place of the one in op.
+	Preloaded     uint64 `protobuf:"varint,8,opt,name=preloaded,proto3" json:"preloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1944,6 +1946,127 @@ func (x *CommitRequest) GetPacked() *v11.Group {
 	return nil
 }
 
+func (x *CommitRequest) GetPreloaded() uint64 {
+	if x != nil {
+		return x.Preloaded
+	}
+	return 0
+}
+
+// The first PreloadRequest of a call has term, op and size. The others have the pieces of the payload, in order.
+type PreloadRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Term  *v1.Term               `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
+	// The change, without its payload.
+	Op            *v11.Op `protobuf:"bytes,2,opt,name=op,proto3" json:"op,omitempty"`
+	Size          uint32  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Piece         []byte  `protobuf:"bytes,4,opt,name=piece,proto3" json:"piece,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreloadRequest) Reset() {
+	*x = PreloadRequest{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreloadRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreloadRequest) ProtoMessage() {}
+
+func (x *PreloadRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreloadRequest.ProtoReflect.Descriptor instead.
+func (*PreloadRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *PreloadRequest) GetTerm() *v1.Term {
+	if x != nil {
+		return x.Term
+	}
+	return nil
+}
+
+func (x *PreloadRequest) GetOp() *v11.Op {
+	if x != nil {
+		return x.Op
+	}
+	return nil
+}
+
+func (x *PreloadRequest) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *PreloadRequest) GetPiece() []byte {
+	if x != nil {
+		return x.Piece
+	}
+	return nil
+}
+
+type PreloadResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreloadResponse) Reset() {
+	*x = PreloadResponse{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreloadResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreloadResponse) ProtoMessage() {}
+
+func (x *PreloadResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreloadResponse.ProtoReflect.Descriptor instead.
+func (*PreloadResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *PreloadResponse) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
 type CommitResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
@@ -1962,7 +2085,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1974,7 +2097,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1987,7 +2110,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CommitResponse) GetSequence() uint64 {
@@ -2047,7 +2170,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2182,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2195,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
 }
 
 // MirrorState is what the host must know at any time.
@@ -2118,7 +2241,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2253,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2266,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MirrorState) GetPosition() *v1.Position {
@@ -2274,7 +2397,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2409,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2422,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WatchResponse) GetState() *MirrorState {
@@ -2317,7 +2440,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2452,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2465,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{41}
 }
 
 // PeerStatus is another node, as the master sees it; on a standby as the election has heard of it.
@@ -2370,7 +2493,7 @@ type PeerStatus struct {
 
 func (x *PeerStatus) Reset() {
 	*x = PeerStatus{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2505,7 @@ func (x *PeerStatus) String() string {
 func (*PeerStatus) ProtoMessage() {}
 
 func (x *PeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2518,7 @@ func (x *PeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStatus.ProtoReflect.Descriptor instead.
 func (*PeerStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{40}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PeerStatus) GetNodeId() string {
@@ -2510,7 +2633,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2645,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2658,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{41}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -2723,7 +2846,7 @@ type RoomUse struct {
 
 func (x *RoomUse) Reset() {
 	*x = RoomUse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2858,7 @@ func (x *RoomUse) String() string {
 func (*RoomUse) ProtoMessage() {}
 
 func (x *RoomUse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2871,7 @@ func (x *RoomUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUse.ProtoReflect.Descriptor instead.
 func (*RoomUse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{42}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RoomUse) GetLimitBytes() int64 {
@@ -2787,7 +2910,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +2922,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +2935,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{43}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{45}
 }
 
 type ShutdownResponse struct {
@@ -2823,7 +2946,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2958,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2971,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{44}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{46}
 }
 
 var File_understudy_cachesync_v1_cachesync_proto protoreflect.FileDescriptor
@@ -2971,7 +3094,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\rFollowRequest\"L\n" +
 	"\x0eFollowResponse\x12:\n" +
 	"\n" +
-	"refused_by\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\trefusedBy\"\x95\x02\n" +
+	"refused_by\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\trefusedBy\"\xb3\x02\n" +
 	"\rCommitRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12/\n" +
 	"\x04term\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
@@ -2979,7 +3102,15 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x05quiet\x18\x04 \x01(\bR\x05quiet\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12.\n" +
 	"\x05group\x18\x06 \x03(\v2\x18.understudy.mirror.v1.OpR\x05group\x123\n" +
-	"\x06packed\x18\a \x01(\v2\x1b.understudy.mirror.v1.GroupR\x06packed\"\xb0\x03\n" +
+	"\x06packed\x18\a \x01(\v2\x1b.understudy.mirror.v1.GroupR\x06packed\x12\x1c\n" +
+	"\tpreloaded\x18\b \x01(\x04R\tpreloaded\"\x95\x01\n" +
+	"\x0ePreloadRequest\x12/\n" +
+	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
+	"\x02op\x18\x02 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\rR\x04size\x12\x14\n" +
+	"\x05piece\x18\x04 \x01(\fR\x05piece\"!\n" +
+	"\x0fPreloadResponse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\xb0\x03\n" +
 	"\x0eCommitResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12=\n" +
 	"\x06result\x18\x02 \x01(\x0e2%.understudy.cachesync.v1.CommitResultR\x06result\x12\x14\n" +
@@ -3085,12 +3216,13 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x19COMMIT_RESULT_DONE_BEFORE\x10\x02\x12\x1d\n" +
 	"\x19COMMIT_RESULT_NOT_LEADING\x10\x03\x12\x19\n" +
 	"\x15COMMIT_RESULT_INVALID\x10\x04\x12\x19\n" +
-	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\xa6\x0e\n" +
+	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\x88\x0f\n" +
 	"\x10CacheSyncService\x12b\n" +
 	"\tConfigure\x12).understudy.cachesync.v1.ConfigureRequest\x1a*.understudy.cachesync.v1.ConfigureResponse\x12U\n" +
 	"\x04Lead\x12$.understudy.cachesync.v1.LeadRequest\x1a%.understudy.cachesync.v1.LeadResponse0\x01\x12Y\n" +
 	"\x06Follow\x12&.understudy.cachesync.v1.FollowRequest\x1a'.understudy.cachesync.v1.FollowResponse\x12]\n" +
-	"\x06Commit\x12&.understudy.cachesync.v1.CommitRequest\x1a'.understudy.cachesync.v1.CommitResponse(\x010\x01\x12X\n" +
+	"\x06Commit\x12&.understudy.cachesync.v1.CommitRequest\x1a'.understudy.cachesync.v1.CommitResponse(\x010\x01\x12`\n" +
+	"\aPreload\x12'.understudy.cachesync.v1.PreloadRequest\x1a(.understudy.cachesync.v1.PreloadResponse(\x010\x01\x12X\n" +
 	"\x05Watch\x12%.understudy.cachesync.v1.WatchRequest\x1a&.understudy.cachesync.v1.WatchResponse0\x01\x12Y\n" +
 	"\x06Status\x12&.understudy.cachesync.v1.StatusRequest\x1a'.understudy.cachesync.v1.StatusResponse\x12^\n" +
 	"\aAdopted\x12'.understudy.cachesync.v1.AdoptedRequest\x1a(.understudy.cachesync.v1.AdoptedResponse0\x01\x12|\n" +
@@ -3121,7 +3253,7 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
@@ -3159,112 +3291,118 @@ var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(*FollowRequest)(nil),             // 33: understudy.cachesync.v1.FollowRequest
 	(*FollowResponse)(nil),            // 34: understudy.cachesync.v1.FollowResponse
 	(*CommitRequest)(nil),             // 35: understudy.cachesync.v1.CommitRequest
-	(*CommitResponse)(nil),            // 36: understudy.cachesync.v1.CommitResponse
-	(*WatchRequest)(nil),              // 37: understudy.cachesync.v1.WatchRequest
-	(*MirrorState)(nil),               // 38: understudy.cachesync.v1.MirrorState
-	(*WatchResponse)(nil),             // 39: understudy.cachesync.v1.WatchResponse
-	(*StatusRequest)(nil),             // 40: understudy.cachesync.v1.StatusRequest
-	(*PeerStatus)(nil),                // 41: understudy.cachesync.v1.PeerStatus
-	(*StatusResponse)(nil),            // 42: understudy.cachesync.v1.StatusResponse
-	(*RoomUse)(nil),                   // 43: understudy.cachesync.v1.RoomUse
-	(*ShutdownRequest)(nil),           // 44: understudy.cachesync.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),          // 45: understudy.cachesync.v1.ShutdownResponse
-	nil,                               // 46: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	nil,                               // 47: understudy.cachesync.v1.Backlog.CountsEntry
-	nil,                               // 48: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
-	nil,                               // 49: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	nil,                               // 50: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	nil,                               // 51: understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
-	(*v1.Term)(nil),                   // 52: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 53: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 54: understudy.cluster.v1.Position
-	(*v11.SnapshotChunk)(nil),         // 55: understudy.mirror.v1.SnapshotChunk
-	(*v11.Op)(nil),                    // 56: understudy.mirror.v1.Op
-	(*v11.Group)(nil),                 // 57: understudy.mirror.v1.Group
+	(*PreloadRequest)(nil),            // 36: understudy.cachesync.v1.PreloadRequest
+	(*PreloadResponse)(nil),           // 37: understudy.cachesync.v1.PreloadResponse
+	(*CommitResponse)(nil),            // 38: understudy.cachesync.v1.CommitResponse
+	(*WatchRequest)(nil),              // 39: understudy.cachesync.v1.WatchRequest
+	(*MirrorState)(nil),               // 40: understudy.cachesync.v1.MirrorState
+	(*WatchResponse)(nil),             // 41: understudy.cachesync.v1.WatchResponse
+	(*StatusRequest)(nil),             // 42: understudy.cachesync.v1.StatusRequest
+	(*PeerStatus)(nil),                // 43: understudy.cachesync.v1.PeerStatus
+	(*StatusResponse)(nil),            // 44: understudy.cachesync.v1.StatusResponse
+	(*RoomUse)(nil),                   // 45: understudy.cachesync.v1.RoomUse
+	(*ShutdownRequest)(nil),           // 46: understudy.cachesync.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),          // 47: understudy.cachesync.v1.ShutdownResponse
+	nil,                               // 48: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	nil,                               // 49: understudy.cachesync.v1.Backlog.CountsEntry
+	nil,                               // 50: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	nil,                               // 51: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	nil,                               // 52: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	nil,                               // 53: understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
+	(*v1.Term)(nil),                   // 54: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 55: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 56: understudy.cluster.v1.Position
+	(*v11.SnapshotChunk)(nil),         // 57: understudy.mirror.v1.SnapshotChunk
+	(*v11.Op)(nil),                    // 58: understudy.mirror.v1.Op
+	(*v11.Group)(nil),                 // 59: understudy.mirror.v1.Group
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
-	46, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	52, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	53, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	54, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	52, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	48, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	54, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	55, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	56, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	54, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
 	9,  // 5: understudy.cachesync.v1.LeadResponse.backlog:type_name -> understudy.cachesync.v1.Backlog
-	47, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
-	53, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	49, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
+	55, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
 	14, // 8: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
 	14, // 9: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	54, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
-	55, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
+	56, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	57, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
 	19, // 12: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
-	38, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	53, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	54, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	40, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	55, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	56, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
 	20, // 16: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
 	20, // 17: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	52, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	52, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	52, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	56, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
-	56, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
-	57, // 23: understudy.cachesync.v1.CommitRequest.packed:type_name -> understudy.mirror.v1.Group
-	0,  // 24: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
-	0,  // 25: understudy.cachesync.v1.CommitResponse.group_results:type_name -> understudy.cachesync.v1.CommitResult
-	48, // 26: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
-	54, // 27: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	52, // 28: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	52, // 29: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	38, // 30: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	54, // 31: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	38, // 32: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	41, // 33: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	49, // 34: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
-	50, // 35: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	51, // 36: understudy.cachesync.v1.StatusResponse.dedupe_use_percent:type_name -> understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
-	43, // 37: understudy.cachesync.v1.StatusResponse.room:type_name -> understudy.cachesync.v1.RoomUse
-	52, // 38: understudy.cachesync.v1.StatusResponse.outranked:type_name -> understudy.cluster.v1.Term
-	1,  // 39: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
-	7,  // 40: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
-	33, // 41: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
-	35, // 42: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	37, // 43: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	40, // 44: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
-	10, // 45: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
-	12, // 46: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
-	17, // 47: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
-	15, // 48: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
-	21, // 49: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	23, // 50: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
-	25, // 51: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	27, // 52: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	29, // 53: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	31, // 54: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	3,  // 55: understudy.cachesync.v1.CacheSyncService.UseFormat:input_type -> understudy.cachesync.v1.UseFormatRequest
-	5,  // 56: understudy.cachesync.v1.CacheSyncService.Bar:input_type -> understudy.cachesync.v1.BarRequest
-	44, // 57: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 58: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	8,  // 59: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	34, // 60: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	36, // 61: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	39, // 62: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	42, // 63: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	11, // 64: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	13, // 65: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	18, // 66: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	16, // 67: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
-	22, // 68: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	24, // 69: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
-	26, // 70: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	28, // 71: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	30, // 72: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	32, // 73: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	4,  // 74: understudy.cachesync.v1.CacheSyncService.UseFormat:output_type -> understudy.cachesync.v1.UseFormatResponse
-	6,  // 75: understudy.cachesync.v1.CacheSyncService.Bar:output_type -> understudy.cachesync.v1.BarResponse
-	45, // 76: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	58, // [58:77] is the sub-list for method output_type
-	39, // [39:58] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	54, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	54, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	54, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	58, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	58, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
+	59, // 23: understudy.cachesync.v1.CommitRequest.packed:type_name -> understudy.mirror.v1.Group
+	54, // 24: understudy.cachesync.v1.PreloadRequest.term:type_name -> understudy.cluster.v1.Term
+	58, // 25: understudy.cachesync.v1.PreloadRequest.op:type_name -> understudy.mirror.v1.Op
+	0,  // 26: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
+	0,  // 27: understudy.cachesync.v1.CommitResponse.group_results:type_name -> understudy.cachesync.v1.CommitResult
+	50, // 28: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	56, // 29: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	54, // 30: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	54, // 31: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	40, // 32: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	56, // 33: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	40, // 34: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	43, // 35: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	51, // 36: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	52, // 37: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	53, // 38: understudy.cachesync.v1.StatusResponse.dedupe_use_percent:type_name -> understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
+	45, // 39: understudy.cachesync.v1.StatusResponse.room:type_name -> understudy.cachesync.v1.RoomUse
+	54, // 40: understudy.cachesync.v1.StatusResponse.outranked:type_name -> understudy.cluster.v1.Term
+	1,  // 41: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
+	7,  // 42: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
+	33, // 43: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
+	35, // 44: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
+	36, // 45: understudy.cachesync.v1.CacheSyncService.Preload:input_type -> understudy.cachesync.v1.PreloadRequest
+	39, // 46: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	42, // 47: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	10, // 48: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
+	12, // 49: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
+	17, // 50: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
+	15, // 51: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
+	21, // 52: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
+	23, // 53: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	25, // 54: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	27, // 55: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	29, // 56: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	31, // 57: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	3,  // 58: understudy.cachesync.v1.CacheSyncService.UseFormat:input_type -> understudy.cachesync.v1.UseFormatRequest
+	5,  // 59: understudy.cachesync.v1.CacheSyncService.Bar:input_type -> understudy.cachesync.v1.BarRequest
+	46, // 60: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 61: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	8,  // 62: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	34, // 63: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	38, // 64: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	37, // 65: understudy.cachesync.v1.CacheSyncService.Preload:output_type -> understudy.cachesync.v1.PreloadResponse
+	41, // 66: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	44, // 67: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	11, // 68: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	13, // 69: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	18, // 70: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	16, // 71: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
+	22, // 72: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	24, // 73: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	26, // 74: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	28, // 75: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	30, // 76: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	32, // 77: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	4,  // 78: understudy.cachesync.v1.CacheSyncService.UseFormat:output_type -> understudy.cachesync.v1.UseFormatResponse
+	6,  // 79: understudy.cachesync.v1.CacheSyncService.Bar:output_type -> understudy.cachesync.v1.BarResponse
+	47, // 80: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	61, // [61:81] is the sub-list for method output_type
+	41, // [41:61] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_understudy_cachesync_v1_cachesync_proto_init() }
@@ -3272,14 +3410,14 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 	if File_understudy_cachesync_v1_cachesync_proto != nil {
 		return
 	}
-	file_understudy_cachesync_v1_cachesync_proto_msgTypes[41].OneofWrappers = []any{}
+	file_understudy_cachesync_v1_cachesync_proto_msgTypes[43].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   51,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	CacheSyncService_Lead_FullMethodName              = "/understudy.cachesync.v1.CacheSyncService/Lead"
 	CacheSyncService_Follow_FullMethodName            = "/understudy.cachesync.v1.CacheSyncService/Follow"
 	CacheSyncService_Commit_FullMethodName            = "/understudy.cachesync.v1.CacheSyncService/Commit"
+	CacheSyncService_Preload_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Preload"
 	CacheSyncService_Watch_FullMethodName             = "/understudy.cachesync.v1.CacheSyncService/Watch"
 	CacheSyncService_Status_FullMethodName            = "/understudy.cachesync.v1.CacheSyncService/Status"
 	CacheSyncService_Adopted_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Adopted"
@@ -58,6 +59,9 @@ type CacheSyncServiceClient interface {
 	// Commit carries changes in order. Each is answered once, when it is committed or refused; a change
 	// that asks for no answer gets one only if it is refused.
 	Commit(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CommitRequest, CommitResponse], error)
+	// Preload carries a large payload before its change, so that it does not delay other commits. The plugin answers once, and keeps the
+	// payload until the host ends the call. It is optional: after any failure the change carries its payload.
+	Preload(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PreloadRequest, PreloadResponse], error)
 	// Watch sends the state of the mirror, at once and whenever it changes in a way that matters to others.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -150,9 +154,22 @@ func (c *cacheSyncServiceClient) Commit(ctx context.Context, opts ...grpc.CallOp
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CacheSyncService_CommitClient = grpc.BidiStreamingClient[CommitRequest, CommitResponse]
 
+func (c *cacheSyncServiceClient) Preload(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PreloadRequest, PreloadResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[2], CacheSyncService_Preload_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PreloadRequest, PreloadResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CacheSyncService_PreloadClient = grpc.BidiStreamingClient[PreloadRequest, PreloadResponse]
+
 func (c *cacheSyncServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[2], CacheSyncService_Watch_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[3], CacheSyncService_Watch_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +198,7 @@ func (c *cacheSyncServiceClient) Status(ctx context.Context, in *StatusRequest, 
 
 func (c *cacheSyncServiceClient) Adopted(ctx context.Context, in *AdoptedRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AdoptedResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[3], CacheSyncService_Adopted_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[4], CacheSyncService_Adopted_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +217,7 @@ type CacheSyncService_AdoptedClient = grpc.ServerStreamingClient[AdoptedResponse
 
 func (c *cacheSyncServiceClient) FinishedElsewhere(ctx context.Context, in *FinishedElsewhereRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FinishedElsewhereResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[4], CacheSyncService_FinishedElsewhere_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[5], CacheSyncService_FinishedElsewhere_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +236,7 @@ type CacheSyncService_FinishedElsewhereClient = grpc.ServerStreamingClient[Finis
 
 func (c *cacheSyncServiceClient) Entries(ctx context.Context, in *EntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EntriesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[5], CacheSyncService_Entries_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[6], CacheSyncService_Entries_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +255,7 @@ type CacheSyncService_EntriesClient = grpc.ServerStreamingClient[EntriesResponse
 
 func (c *cacheSyncServiceClient) Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SnapshotResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[6], CacheSyncService_Snapshot_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[7], CacheSyncService_Snapshot_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -297,7 +314,7 @@ func (c *cacheSyncServiceClient) Ask(ctx context.Context, in *AskRequest, opts .
 
 func (c *cacheSyncServiceClient) Questions(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[QuestionsRequest, QuestionsResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[7], CacheSyncService_Questions_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[8], CacheSyncService_Questions_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -364,6 +381,9 @@ type CacheSyncServiceServer interface {
 	// Commit carries changes in order. Each is answered once, when it is committed or refused; a change
 	// that asks for no answer gets one only if it is refused.
 	Commit(grpc.BidiStreamingServer[CommitRequest, CommitResponse]) error
+	// Preload carries a large payload before its change, so that it does not delay other commits. The plugin answers once, and keeps the
+	// payload until the host ends the call. It is optional: after any failure the change carries its payload.
+	Preload(grpc.BidiStreamingServer[PreloadRequest, PreloadResponse]) error
 	// Watch sends the state of the mirror, at once and whenever it changes in a way that matters to others.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
@@ -415,6 +435,9 @@ func (UnimplementedCacheSyncServiceServer) Follow(context.Context, *FollowReques
 }
 func (UnimplementedCacheSyncServiceServer) Commit(grpc.BidiStreamingServer[CommitRequest, CommitResponse]) error {
 	return status.Error(codes.Unimplemented, "method Commit not implemented")
+}
+func (UnimplementedCacheSyncServiceServer) Preload(grpc.BidiStreamingServer[PreloadRequest, PreloadResponse]) error {
+	return status.Error(codes.Unimplemented, "method Preload not implemented")
 }
 func (UnimplementedCacheSyncServiceServer) Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
@@ -535,6 +558,13 @@ func _CacheSyncService_Commit_Handler(srv interface{}, stream grpc.ServerStream)
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CacheSyncService_CommitServer = grpc.BidiStreamingServer[CommitRequest, CommitResponse]
+
+func _CacheSyncService_Preload_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(CacheSyncServiceServer).Preload(&grpc.GenericServerStream[PreloadRequest, PreloadResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CacheSyncService_PreloadServer = grpc.BidiStreamingServer[PreloadRequest, PreloadResponse]
 
 func _CacheSyncService_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(WatchRequest)
@@ -821,6 +851,12 @@ var CacheSyncService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Commit",
 			Handler:       _CacheSyncService_Commit_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "Preload",
+			Handler:       _CacheSyncService_Preload_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

@@ -850,7 +850,9 @@ type HelloReply struct {
 	// It understands Batch.groups.
 	TakesGroups bool `protobuf:"varint,7,opt,name=takes_groups,json=takesGroups,proto3" json:"takes_groups,omitempty"`
 	// Absent if the node does not arbitrate.
-	Summary       *Summary `protobuf:"bytes,8,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary *Summary `protobuf:"bytes,8,opt,name=summary,proto3" json:"summary,omitempty"`
+	// It understands Preload and Batch.preloaded.
+	TakesPreloads bool `protobuf:"varint,9,opt,name=takes_preloads,json=takesPreloads,proto3" json:"takes_preloads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -932,6 +934,13 @@ func (x *HelloReply) GetSummary() *Summary {
 		return x.Summary
 	}
 	return nil
+}
+
+func (x *HelloReply) GetTakesPreloads() bool {
+	if x != nil {
+		return x.TakesPreloads
+	}
+	return false
 }
 
 // InSyncSet is the recorded set of nodes that hold everything committed. Of two the one of the higher term, then
@@ -1256,7 +1265,9 @@ type Batch struct {
 	// Entries of the previous term, with their positions, in place of a snapshot. Such a batch has nothing else.
 	Tail []*LogEntry `protobuf:"bytes,5,rep,name=tail,proto3" json:"tail,omitempty"`
 	// In place of entries.
-	Groups        []*Group `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
+	Groups []*Group `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Unless 0, the id of a Preload. The batch then has one group of one change, whose empty payload stands for the preloaded one.
+	Preloaded     uint64 `protobuf:"fixed64,7,opt,name=preloaded,proto3" json:"preloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1333,6 +1344,135 @@ func (x *Batch) GetGroups() []*Group {
 	return nil
 }
 
+func (x *Batch) GetPreloaded() uint64 {
+	if x != nil {
+		return x.Preloaded
+	}
+	return 0
+}
+
+// Preload announces a large payload before its commit. It is the only message on a separate line, and the bytes of the payload follow it.
+// The standby acknowledges once it has stored them, and keeps them until that line is closed.
+type Preload struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Cluster   string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Term      *v1.Term               `protobuf:"bytes,2,opt,name=term,proto3" json:"term,omitempty"`
+	Id        uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`
+	MessageId string                 `protobuf:"bytes,4,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// That of the whole payload.
+	Size uint32 `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
+	// The bytes at this offset are left out. The standby has them at excerpt_from in the payload of the message's entry, whose position
+	// is previous.
+	ExcerptAt     uint32 `protobuf:"varint,6,opt,name=excerpt_at,json=excerptAt,proto3" json:"excerpt_at,omitempty"`
+	ExcerptFrom   uint32 `protobuf:"varint,7,opt,name=excerpt_from,json=excerptFrom,proto3" json:"excerpt_from,omitempty"`
+	ExcerptLength uint32 `protobuf:"varint,8,opt,name=excerpt_length,json=excerptLength,proto3" json:"excerpt_length,omitempty"`
+	// Their CRC-32.
+	ExcerptChecksum uint32       `protobuf:"fixed32,9,opt,name=excerpt_checksum,json=excerptChecksum,proto3" json:"excerpt_checksum,omitempty"`
+	Previous        *v1.Position `protobuf:"bytes,10,opt,name=previous,proto3" json:"previous,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Preload) Reset() {
+	*x = Preload{}
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Preload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Preload) ProtoMessage() {}
+
+func (x *Preload) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Preload.ProtoReflect.Descriptor instead.
+func (*Preload) Descriptor() ([]byte, []int) {
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Preload) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Preload) GetTerm() *v1.Term {
+	if x != nil {
+		return x.Term
+	}
+	return nil
+}
+
+func (x *Preload) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Preload) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *Preload) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Preload) GetExcerptAt() uint32 {
+	if x != nil {
+		return x.ExcerptAt
+	}
+	return 0
+}
+
+func (x *Preload) GetExcerptFrom() uint32 {
+	if x != nil {
+		return x.ExcerptFrom
+	}
+	return 0
+}
+
+func (x *Preload) GetExcerptLength() uint32 {
+	if x != nil {
+		return x.ExcerptLength
+	}
+	return 0
+}
+
+func (x *Preload) GetExcerptChecksum() uint32 {
+	if x != nil {
+		return x.ExcerptChecksum
+	}
+	return 0
+}
+
+func (x *Preload) GetPrevious() *v1.Position {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
+}
+
 type ReplicateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -1340,6 +1480,7 @@ type ReplicateRequest struct {
 	//	*ReplicateRequest_Hello
 	//	*ReplicateRequest_Snapshot
 	//	*ReplicateRequest_Batch
+	//	*ReplicateRequest_Preload
 	Body          isReplicateRequest_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1347,7 +1488,7 @@ type ReplicateRequest struct {
 
 func (x *ReplicateRequest) Reset() {
 	*x = ReplicateRequest{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1500,7 @@ func (x *ReplicateRequest) String() string {
 func (*ReplicateRequest) ProtoMessage() {}
 
 func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1513,7 @@ func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRequest.ProtoReflect.Descriptor instead.
 func (*ReplicateRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplicateRequest) GetBody() isReplicateRequest_Body {
@@ -1409,6 +1550,15 @@ func (x *ReplicateRequest) GetBatch() *Batch {
 	return nil
 }
 
+func (x *ReplicateRequest) GetPreload() *Preload {
+	if x != nil {
+		if x, ok := x.Body.(*ReplicateRequest_Preload); ok {
+			return x.Preload
+		}
+	}
+	return nil
+}
+
 type isReplicateRequest_Body interface {
 	isReplicateRequest_Body()
 }
@@ -1426,11 +1576,18 @@ type ReplicateRequest_Batch struct {
 	Batch *Batch `protobuf:"bytes,3,opt,name=batch,proto3,oneof"`
 }
 
+type ReplicateRequest_Preload struct {
+	// In place of a hello.
+	Preload *Preload `protobuf:"bytes,4,opt,name=preload,proto3,oneof"`
+}
+
 func (*ReplicateRequest_Hello) isReplicateRequest_Body() {}
 
 func (*ReplicateRequest_Snapshot) isReplicateRequest_Body() {}
 
 func (*ReplicateRequest_Batch) isReplicateRequest_Body() {}
+
+func (*ReplicateRequest_Preload) isReplicateRequest_Body() {}
 
 type Ack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1441,7 +1598,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1610,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1623,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Ack) GetPosition() *v1.Position {
@@ -1489,7 +1646,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1658,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1671,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Refused) GetTerm() *v1.Term {
@@ -1552,7 +1709,7 @@ type ReplicateResponse struct {
 
 func (x *ReplicateResponse) Reset() {
 	*x = ReplicateResponse{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1721,7 @@ func (x *ReplicateResponse) String() string {
 func (*ReplicateResponse) ProtoMessage() {}
 
 func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1734,7 @@ func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateResponse.ProtoReflect.Descriptor instead.
 func (*ReplicateResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReplicateResponse) GetBody() isReplicateResponse_Body {
@@ -1652,7 +1809,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1821,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1834,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PullRequest) GetCluster() string {
@@ -1731,7 +1888,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1900,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1913,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PullResponse) GetSnapshot() *SnapshotChunk {
@@ -1776,7 +1933,7 @@ type AnnounceRequest struct {
 
 func (x *AnnounceRequest) Reset() {
 	*x = AnnounceRequest{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1945,7 @@ func (x *AnnounceRequest) String() string {
 func (*AnnounceRequest) ProtoMessage() {}
 
 func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1958,7 @@ func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceRequest.ProtoReflect.Descriptor instead.
 func (*AnnounceRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AnnounceRequest) GetDatagram() []byte {
@@ -1819,7 +1976,7 @@ type AnnounceResponse struct {
 
 func (x *AnnounceResponse) Reset() {
 	*x = AnnounceResponse{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1988,7 @@ func (x *AnnounceResponse) String() string {
 func (*AnnounceResponse) ProtoMessage() {}
 
 func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +2001,7 @@ func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceResponse.ProtoReflect.Descriptor instead.
 func (*AnnounceResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{21}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{22}
 }
 
 // Announcement is the datagram by which peers find each other.
@@ -1878,7 +2035,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[22]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2047,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[22]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2060,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{22}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Announcement) GetMagic() uint32 {
@@ -2015,7 +2172,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[23]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2184,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[23]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2197,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{23}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Answered) GetNodeId() string {
@@ -2122,7 +2279,7 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\bposition\x18\x01 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x121\n" +
 	"\x05seals\x18\x02 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\x127\n" +
 	"\x06worked\x18\x03 \x01(\v2\x1f.understudy.cluster.v1.PositionR\x06worked\x12\x16\n" +
-	"\x06recent\x18\x04 \x01(\bR\x06recent\"\xe5\x02\n" +
+	"\x06recent\x18\x04 \x01(\bR\x06recent\"\x8c\x03\n" +
 	"\n" +
 	"HelloReply\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12;\n" +
@@ -2132,7 +2289,8 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"takes_tail\x18\x06 \x01(\bR\ttakesTail\x12!\n" +
 	"\ftakes_groups\x18\a \x01(\bR\vtakesGroups\x127\n" +
-	"\asummary\x18\b \x01(\v2\x1d.understudy.mirror.v1.SummaryR\asummaryJ\x04\b\x04\x10\x05R\vfirst_index\"\x9c\x01\n" +
+	"\asummary\x18\b \x01(\v2\x1d.understudy.mirror.v1.SummaryR\asummary\x12%\n" +
+	"\x0etakes_preloads\x18\t \x01(\bR\rtakesPreloadsJ\x04\b\x04\x10\x05R\vfirst_index\"\x9c\x01\n" +
 	"\tInSyncSet\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x18\n" +
@@ -2157,7 +2315,7 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x05first\x18\x03 \x01(\bR\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12;\n" +
 	"\bposition\x18\x05 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x121\n" +
-	"\x05seals\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\"\xcb\x02\n" +
+	"\x05seals\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\"\xe9\x02\n" +
 	"\x05Batch\x128\n" +
 	"\aentries\x18\x01 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\aentries\x12=\n" +
 	"\tcommitted\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\tcommitted\x12?\n" +
@@ -2165,11 +2323,27 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\vfirst_index\x18\x04 \x01(\x04R\n" +
 	"firstIndex\x122\n" +
 	"\x04tail\x18\x05 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\x04tail\x123\n" +
-	"\x06groups\x18\x06 \x03(\v2\x1b.understudy.mirror.v1.GroupR\x06groups\"\xc7\x01\n" +
+	"\x06groups\x18\x06 \x03(\v2\x1b.understudy.mirror.v1.GroupR\x06groups\x12\x1c\n" +
+	"\tpreloaded\x18\a \x01(\x06R\tpreloaded\"\xe8\x02\n" +
+	"\aPreload\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12/\n" +
+	"\x04term\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\x06R\x02id\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x04 \x01(\tR\tmessageId\x12\x12\n" +
+	"\x04size\x18\x05 \x01(\rR\x04size\x12\x1d\n" +
+	"\n" +
+	"excerpt_at\x18\x06 \x01(\rR\texcerptAt\x12!\n" +
+	"\fexcerpt_from\x18\a \x01(\rR\vexcerptFrom\x12%\n" +
+	"\x0eexcerpt_length\x18\b \x01(\rR\rexcerptLength\x12)\n" +
+	"\x10excerpt_checksum\x18\t \x01(\aR\x0fexcerptChecksum\x12;\n" +
+	"\bprevious\x18\n" +
+	" \x01(\v2\x1f.understudy.cluster.v1.PositionR\bprevious\"\x82\x02\n" +
 	"\x10ReplicateRequest\x123\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1b.understudy.mirror.v1.HelloH\x00R\x05hello\x12A\n" +
 	"\bsnapshot\x18\x02 \x01(\v2#.understudy.mirror.v1.SnapshotChunkH\x00R\bsnapshot\x123\n" +
-	"\x05batch\x18\x03 \x01(\v2\x1b.understudy.mirror.v1.BatchH\x00R\x05batchB\x06\n" +
+	"\x05batch\x18\x03 \x01(\v2\x1b.understudy.mirror.v1.BatchH\x00R\x05batch\x129\n" +
+	"\apreload\x18\x04 \x01(\v2\x1d.understudy.mirror.v1.PreloadH\x00R\apreloadB\x06\n" +
 	"\x04body\"B\n" +
 	"\x03Ack\x12;\n" +
 	"\bposition\x18\x01 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\"n\n" +
@@ -2252,7 +2426,7 @@ func file_understudy_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_understudy_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_understudy_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_understudy_mirror_v1_mirror_proto_goTypes = []any{
 	(OpKind)(0),               // 0: understudy.mirror.v1.OpKind
 	(EntryState)(0),           // 1: understudy.mirror.v1.EntryState
@@ -2270,78 +2444,82 @@ var file_understudy_mirror_v1_mirror_proto_goTypes = []any{
 	(*Done)(nil),              // 13: understudy.mirror.v1.Done
 	(*SnapshotChunk)(nil),     // 14: understudy.mirror.v1.SnapshotChunk
 	(*Batch)(nil),             // 15: understudy.mirror.v1.Batch
-	(*ReplicateRequest)(nil),  // 16: understudy.mirror.v1.ReplicateRequest
-	(*Ack)(nil),               // 17: understudy.mirror.v1.Ack
-	(*Refused)(nil),           // 18: understudy.mirror.v1.Refused
-	(*ReplicateResponse)(nil), // 19: understudy.mirror.v1.ReplicateResponse
-	(*PullRequest)(nil),       // 20: understudy.mirror.v1.PullRequest
-	(*PullResponse)(nil),      // 21: understudy.mirror.v1.PullResponse
-	(*AnnounceRequest)(nil),   // 22: understudy.mirror.v1.AnnounceRequest
-	(*AnnounceResponse)(nil),  // 23: understudy.mirror.v1.AnnounceResponse
-	(*Announcement)(nil),      // 24: understudy.mirror.v1.Announcement
-	(*Answered)(nil),          // 25: understudy.mirror.v1.Answered
-	(*v1.Position)(nil),       // 26: understudy.cluster.v1.Position
-	(*v1.Term)(nil),           // 27: understudy.cluster.v1.Term
+	(*Preload)(nil),           // 16: understudy.mirror.v1.Preload
+	(*ReplicateRequest)(nil),  // 17: understudy.mirror.v1.ReplicateRequest
+	(*Ack)(nil),               // 18: understudy.mirror.v1.Ack
+	(*Refused)(nil),           // 19: understudy.mirror.v1.Refused
+	(*ReplicateResponse)(nil), // 20: understudy.mirror.v1.ReplicateResponse
+	(*PullRequest)(nil),       // 21: understudy.mirror.v1.PullRequest
+	(*PullResponse)(nil),      // 22: understudy.mirror.v1.PullResponse
+	(*AnnounceRequest)(nil),   // 23: understudy.mirror.v1.AnnounceRequest
+	(*AnnounceResponse)(nil),  // 24: understudy.mirror.v1.AnnounceResponse
+	(*Announcement)(nil),      // 25: understudy.mirror.v1.Announcement
+	(*Answered)(nil),          // 26: understudy.mirror.v1.Answered
+	(*v1.Position)(nil),       // 27: understudy.cluster.v1.Position
+	(*v1.Term)(nil),           // 28: understudy.cluster.v1.Term
 }
 var file_understudy_mirror_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: understudy.mirror.v1.Op.kind:type_name -> understudy.mirror.v1.OpKind
 	1,  // 1: understudy.mirror.v1.Entry.state:type_name -> understudy.mirror.v1.EntryState
-	26, // 2: understudy.mirror.v1.Entry.position:type_name -> understudy.cluster.v1.Position
-	26, // 3: understudy.mirror.v1.Entry.arrival:type_name -> understudy.cluster.v1.Position
-	26, // 4: understudy.mirror.v1.LogEntry.position:type_name -> understudy.cluster.v1.Position
+	27, // 2: understudy.mirror.v1.Entry.position:type_name -> understudy.cluster.v1.Position
+	27, // 3: understudy.mirror.v1.Entry.arrival:type_name -> understudy.cluster.v1.Position
+	27, // 4: understudy.mirror.v1.LogEntry.position:type_name -> understudy.cluster.v1.Position
 	4,  // 5: understudy.mirror.v1.LogEntry.op:type_name -> understudy.mirror.v1.Op
 	4,  // 6: understudy.mirror.v1.Group.headers:type_name -> understudy.mirror.v1.Op
-	27, // 7: understudy.mirror.v1.Hello.term:type_name -> understudy.cluster.v1.Term
-	26, // 8: understudy.mirror.v1.Hello.position:type_name -> understudy.cluster.v1.Position
+	28, // 7: understudy.mirror.v1.Hello.term:type_name -> understudy.cluster.v1.Term
+	27, // 8: understudy.mirror.v1.Hello.position:type_name -> understudy.cluster.v1.Position
 	9,  // 9: understudy.mirror.v1.Hello.summary:type_name -> understudy.mirror.v1.Summary
-	26, // 10: understudy.mirror.v1.Summary.position:type_name -> understudy.cluster.v1.Position
+	27, // 10: understudy.mirror.v1.Summary.position:type_name -> understudy.cluster.v1.Position
 	12, // 11: understudy.mirror.v1.Summary.seals:type_name -> understudy.mirror.v1.Seals
-	26, // 12: understudy.mirror.v1.Summary.worked:type_name -> understudy.cluster.v1.Position
-	26, // 13: understudy.mirror.v1.HelloReply.position:type_name -> understudy.cluster.v1.Position
+	27, // 12: understudy.mirror.v1.Summary.worked:type_name -> understudy.cluster.v1.Position
+	27, // 13: understudy.mirror.v1.HelloReply.position:type_name -> understudy.cluster.v1.Position
 	11, // 14: understudy.mirror.v1.HelloReply.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
 	6,  // 15: understudy.mirror.v1.HelloReply.tail:type_name -> understudy.mirror.v1.LogEntry
 	9,  // 16: understudy.mirror.v1.HelloReply.summary:type_name -> understudy.mirror.v1.Summary
-	27, // 17: understudy.mirror.v1.InSyncSet.term:type_name -> understudy.cluster.v1.Term
-	26, // 18: understudy.mirror.v1.Seals.ends:type_name -> understudy.cluster.v1.Position
-	27, // 19: understudy.mirror.v1.Seals.from:type_name -> understudy.cluster.v1.Term
-	27, // 20: understudy.mirror.v1.Seals.complete_from:type_name -> understudy.cluster.v1.Term
-	26, // 21: understudy.mirror.v1.Done.position:type_name -> understudy.cluster.v1.Position
+	28, // 17: understudy.mirror.v1.InSyncSet.term:type_name -> understudy.cluster.v1.Term
+	27, // 18: understudy.mirror.v1.Seals.ends:type_name -> understudy.cluster.v1.Position
+	28, // 19: understudy.mirror.v1.Seals.from:type_name -> understudy.cluster.v1.Term
+	28, // 20: understudy.mirror.v1.Seals.complete_from:type_name -> understudy.cluster.v1.Term
+	27, // 21: understudy.mirror.v1.Done.position:type_name -> understudy.cluster.v1.Position
 	5,  // 22: understudy.mirror.v1.SnapshotChunk.entries:type_name -> understudy.mirror.v1.Entry
 	13, // 23: understudy.mirror.v1.SnapshotChunk.done:type_name -> understudy.mirror.v1.Done
-	26, // 24: understudy.mirror.v1.SnapshotChunk.position:type_name -> understudy.cluster.v1.Position
+	27, // 24: understudy.mirror.v1.SnapshotChunk.position:type_name -> understudy.cluster.v1.Position
 	12, // 25: understudy.mirror.v1.SnapshotChunk.seals:type_name -> understudy.mirror.v1.Seals
 	6,  // 26: understudy.mirror.v1.Batch.entries:type_name -> understudy.mirror.v1.LogEntry
-	26, // 27: understudy.mirror.v1.Batch.committed:type_name -> understudy.cluster.v1.Position
+	27, // 27: understudy.mirror.v1.Batch.committed:type_name -> understudy.cluster.v1.Position
 	11, // 28: understudy.mirror.v1.Batch.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
 	6,  // 29: understudy.mirror.v1.Batch.tail:type_name -> understudy.mirror.v1.LogEntry
 	7,  // 30: understudy.mirror.v1.Batch.groups:type_name -> understudy.mirror.v1.Group
-	8,  // 31: understudy.mirror.v1.ReplicateRequest.hello:type_name -> understudy.mirror.v1.Hello
-	14, // 32: understudy.mirror.v1.ReplicateRequest.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
-	15, // 33: understudy.mirror.v1.ReplicateRequest.batch:type_name -> understudy.mirror.v1.Batch
-	26, // 34: understudy.mirror.v1.Ack.position:type_name -> understudy.cluster.v1.Position
-	27, // 35: understudy.mirror.v1.Refused.term:type_name -> understudy.cluster.v1.Term
-	10, // 36: understudy.mirror.v1.ReplicateResponse.hello:type_name -> understudy.mirror.v1.HelloReply
-	17, // 37: understudy.mirror.v1.ReplicateResponse.ack:type_name -> understudy.mirror.v1.Ack
-	18, // 38: understudy.mirror.v1.ReplicateResponse.refused:type_name -> understudy.mirror.v1.Refused
-	27, // 39: understudy.mirror.v1.PullRequest.term:type_name -> understudy.cluster.v1.Term
-	12, // 40: understudy.mirror.v1.PullRequest.seals:type_name -> understudy.mirror.v1.Seals
-	26, // 41: understudy.mirror.v1.PullRequest.position:type_name -> understudy.cluster.v1.Position
-	14, // 42: understudy.mirror.v1.PullResponse.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
-	27, // 43: understudy.mirror.v1.Announcement.set_term:type_name -> understudy.cluster.v1.Term
-	25, // 44: understudy.mirror.v1.Announcement.answers:type_name -> understudy.mirror.v1.Answered
-	16, // 45: understudy.mirror.v1.PeerService.Replicate:input_type -> understudy.mirror.v1.ReplicateRequest
-	20, // 46: understudy.mirror.v1.PeerService.Pull:input_type -> understudy.mirror.v1.PullRequest
-	22, // 47: understudy.mirror.v1.PeerService.Announce:input_type -> understudy.mirror.v1.AnnounceRequest
-	2,  // 48: understudy.mirror.v1.PeerService.Ask:input_type -> understudy.mirror.v1.AskRequest
-	19, // 49: understudy.mirror.v1.PeerService.Replicate:output_type -> understudy.mirror.v1.ReplicateResponse
-	21, // 50: understudy.mirror.v1.PeerService.Pull:output_type -> understudy.mirror.v1.PullResponse
-	23, // 51: understudy.mirror.v1.PeerService.Announce:output_type -> understudy.mirror.v1.AnnounceResponse
-	3,  // 52: understudy.mirror.v1.PeerService.Ask:output_type -> understudy.mirror.v1.AskResponse
-	49, // [49:53] is the sub-list for method output_type
-	45, // [45:49] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	28, // 31: understudy.mirror.v1.Preload.term:type_name -> understudy.cluster.v1.Term
+	27, // 32: understudy.mirror.v1.Preload.previous:type_name -> understudy.cluster.v1.Position
+	8,  // 33: understudy.mirror.v1.ReplicateRequest.hello:type_name -> understudy.mirror.v1.Hello
+	14, // 34: understudy.mirror.v1.ReplicateRequest.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
+	15, // 35: understudy.mirror.v1.ReplicateRequest.batch:type_name -> understudy.mirror.v1.Batch
+	16, // 36: understudy.mirror.v1.ReplicateRequest.preload:type_name -> understudy.mirror.v1.Preload
+	27, // 37: understudy.mirror.v1.Ack.position:type_name -> understudy.cluster.v1.Position
+	28, // 38: understudy.mirror.v1.Refused.term:type_name -> understudy.cluster.v1.Term
+	10, // 39: understudy.mirror.v1.ReplicateResponse.hello:type_name -> understudy.mirror.v1.HelloReply
+	18, // 40: understudy.mirror.v1.ReplicateResponse.ack:type_name -> understudy.mirror.v1.Ack
+	19, // 41: understudy.mirror.v1.ReplicateResponse.refused:type_name -> understudy.mirror.v1.Refused
+	28, // 42: understudy.mirror.v1.PullRequest.term:type_name -> understudy.cluster.v1.Term
+	12, // 43: understudy.mirror.v1.PullRequest.seals:type_name -> understudy.mirror.v1.Seals
+	27, // 44: understudy.mirror.v1.PullRequest.position:type_name -> understudy.cluster.v1.Position
+	14, // 45: understudy.mirror.v1.PullResponse.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
+	28, // 46: understudy.mirror.v1.Announcement.set_term:type_name -> understudy.cluster.v1.Term
+	26, // 47: understudy.mirror.v1.Announcement.answers:type_name -> understudy.mirror.v1.Answered
+	17, // 48: understudy.mirror.v1.PeerService.Replicate:input_type -> understudy.mirror.v1.ReplicateRequest
+	21, // 49: understudy.mirror.v1.PeerService.Pull:input_type -> understudy.mirror.v1.PullRequest
+	23, // 50: understudy.mirror.v1.PeerService.Announce:input_type -> understudy.mirror.v1.AnnounceRequest
+	2,  // 51: understudy.mirror.v1.PeerService.Ask:input_type -> understudy.mirror.v1.AskRequest
+	20, // 52: understudy.mirror.v1.PeerService.Replicate:output_type -> understudy.mirror.v1.ReplicateResponse
+	22, // 53: understudy.mirror.v1.PeerService.Pull:output_type -> understudy.mirror.v1.PullResponse
+	24, // 54: understudy.mirror.v1.PeerService.Announce:output_type -> understudy.mirror.v1.AnnounceResponse
+	3,  // 55: understudy.mirror.v1.PeerService.Ask:output_type -> understudy.mirror.v1.AskResponse
+	52, // [52:56] is the sub-list for method output_type
+	48, // [48:52] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_understudy_mirror_v1_mirror_proto_init() }
@@ -2349,12 +2527,13 @@ func file_understudy_mirror_v1_mirror_proto_init() {
 	if File_understudy_mirror_v1_mirror_proto != nil {
 		return
 	}
-	file_understudy_mirror_v1_mirror_proto_msgTypes[14].OneofWrappers = []any{
+	file_understudy_mirror_v1_mirror_proto_msgTypes[15].OneofWrappers = []any{
 		(*ReplicateRequest_Hello)(nil),
 		(*ReplicateRequest_Snapshot)(nil),
 		(*ReplicateRequest_Batch)(nil),
+		(*ReplicateRequest_Preload)(nil),
 	}
-	file_understudy_mirror_v1_mirror_proto_msgTypes[17].OneofWrappers = []any{
+	file_understudy_mirror_v1_mirror_proto_msgTypes[18].OneofWrappers = []any{
 		(*ReplicateResponse_Hello)(nil),
 		(*ReplicateResponse_Ack)(nil),
 		(*ReplicateResponse_Refused)(nil),
@@ -2365,7 +2544,7 @@ func file_understudy_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_mirror_v1_mirror_proto_rawDesc), len(file_understudy_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
