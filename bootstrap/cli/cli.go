@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/internal/timerslack"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -104,6 +105,7 @@ func (p Process) dispatch(ctx context.Context) error {
 	if args.ConfigCheck {
 		return node.Check(ctx, p.nodeOptions(args))
 	}
+	timerslack.Coarsen()
 	return node.Run(ctx, p.nodeOptions(args))
 }
 

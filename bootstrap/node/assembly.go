@@ -104,7 +104,7 @@ func (s *assembly) launch(ctx context.Context, log *slog.Logger, startup *startu
 		return &plugins{}, nil
 	}
 	options := s.library(log)
-	options.Linger, options.CoarseTimers = s.linger(ctx, log), mirrorPlugin
+	options.Linger = s.linger(ctx, log)
 	library, err := loader.Open(options)
 	if err != nil {
 		return nil, err

@@ -266,7 +266,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/cli"},
 		ours: []string{
 			"bootstrap/node", "bootstrap/config", "bootstrap/management/control", "bootstrap/management", "bootstrap/config/scaffold", "bootstrap/components/benthos/pipelinetest", "bootstrap/role/supervisor",
-			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
+			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property", "bootstrap/internal/timerslack",
 			"bootstrap/components", "bootstrap/components/config/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/config/interlok",
 			"bootstrap/components/trial/...", "profiler", "bootstrap/backup", "internal/durable", "bootstrap/management/profile",
 			"bootstrap/components/config/functions", "bootstrap/history/journey", "bootstrap/management/attachment",
@@ -441,7 +441,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/role/supervisor"},
-		ours:     []string{"bootstrap/role/floating", "internal/boottime", "bootstrap/internal/pipe", "internal/shimlock"},
+		ours:     []string{"bootstrap/role/floating", "internal/boottime", "bootstrap/internal/pipe", "bootstrap/internal/timerslack", "internal/shimlock"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of its own",
 	},

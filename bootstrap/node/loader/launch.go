@@ -41,7 +41,6 @@ func (l *Library) Launch(ctx context.Context, name string) (*Plugin, error) {
 	}
 	process := newProcess(name, program.path, logger)
 	process.arguments, process.linger = program.arguments(name), l.options.Linger.of(name)
-	process.coarseTimers = name == l.options.CoarseTimers
 	config, err := l.clientConfig(process) //nolint:contextcheck // slog asks for a context to tell its level
 	if err != nil {
 		return nil, fmt.Errorf("plugin %s: %w", name, err)

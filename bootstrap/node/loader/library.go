@@ -49,8 +49,6 @@ type Options struct {
 	Reattach map[string]Reattached
 	// Linger names the plugins that outlive a crashed host; none by default. The library closes its lock.
 	Linger Linger
-	// CoarseTimers names the plugin whose timers may be a millisecond late, which makes its system calls cheaper; none by default.
-	CoarseTimers string
 }
 
 // Folder gives read-only access to a lib folder. Its methods may be called concurrently.

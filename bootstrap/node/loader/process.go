@@ -32,8 +32,6 @@ type process struct {
 	arguments  []string
 	logger     *slog.Logger
 	linger     *Linger // nil if the plugin is killed with the host
-	// coarseTimers is set for Options.CoarseTimers.
-	coarseTimers bool
 
 	output *output
 	// guarded waits for the end of the plugin's guard; only run uses it.
@@ -111,9 +109,6 @@ func (p *process) run(started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	if p.coarseTimers {
-		defer coarsenTimers()()
-	}
 	pipes, err := p.start()
 	if err != nil {
 		p.mu.Lock()

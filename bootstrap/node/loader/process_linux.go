@@ -3,7 +3,6 @@ package loader
 import (
 	"errors"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -12,16 +11,6 @@ import (
 // the thread that started it exits.
 func processAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-}
-
-// coarsenTimers sets the timer slack of the calling thread, which a process that it starts inherits, until restore is called.
-//
-// While any goroutine runs or is in a system call, a thread of Go's runtime wakes up every 20 µs plus that slack. In a process that mostly
-// waits for short syncs, those wake-ups take a third of the processor time.
-func coarsenTimers() (restore func()) {
-	set := func(slack time.Duration) { _ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0) } // a failure only costs time
-	set(time.Millisecond)
-	return func() { set(0) } // the default of the thread
 }
 
 // reap waits until the process has exited. The ids of the process and its group cannot be reused until it is reaped, so its remaining

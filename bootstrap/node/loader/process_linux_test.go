@@ -118,25 +118,6 @@ func TestGuardIsFirst(t *testing.T) {
 	}
 }
 
-// Only the named plugin gets coarse timers, also if a later one is started on the same thread.
-func TestCoarseTimers(t *testing.T) {
-	dir := t.TempDir()
-	const script = "#!/bin/sh\nread -r slack </proc/self/timerslack_ns\necho \"slack $slack.\" >&2\n"
-	own, err := os.ReadFile("/proc/self/timerslack_ns")
-	if err != nil {
-		t.Skipf("this kernel shows no timer slack: %v", err)
-	}
-	library := open(t, loader.Options{Dir: dir, Checksums: loader.Off, CoarseTimers: "coarse"})
-	for _, c := range []struct{ name, slack string }{{"coarse", "1000000"}, {"exact", strings.TrimSpace(string(own))}} {
-		if err := os.WriteFile(filepath.Join(dir, c.name), []byte(script), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := library.Launch(t.Context(), c.name); err == nil || !strings.Contains(err.Error(), "slack "+c.slack+".") {
-			t.Errorf("%s: want a slack of %s: %v", c.name, c.slack, err)
-		}
-	}
-}
-
 // The parent-death signal hangs on the thread that started the plugin, which must not be the caller's.
 func TestPluginOutlivesTheThreadOfItsLaunch(t *testing.T) {
 	library := open(t, loader.Options{Dir: lib(t, "actor"), Checksums: loader.Off})

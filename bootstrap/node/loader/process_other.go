@@ -2,9 +2,6 @@
 
 package loader
 
-// coarsenTimers does nothing, because only Linux has a timer slack.
-func coarsenTimers() (restore func()) { return func() {} }
-
 // reap waits for the end of the process.
 func (p *process) reap() {
 	_, _ = p.cmd.Process.Wait()

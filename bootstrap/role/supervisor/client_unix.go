@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/understudy-ha/understudy/bootstrap/internal/timerslack"
 )
 
 // shimProcess is the host's end of a shim.
@@ -148,7 +150,11 @@ func fork(opt Options, mark string, files []*os.File) (*os.Process, error) {
 		attr.Files = append(attr.Files, fd)
 	}
 	argv := slices.Concat(command, []string{"of", opt.NodeID})
-	pid, err := syscall.ForkExec(command[0], argv, attr)
+	var pid int
+	err = timerslack.AsInherited(func() (err error) {
+		pid, err = syscall.ForkExec(command[0], argv, attr)
+		return err
+	})
 	runtime.KeepAlive(files)
 	if err != nil {
 		return nil, &os.PathError{Op: "start", Path: command[0], Err: err}

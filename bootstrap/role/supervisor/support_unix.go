@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/understudy-ha/understudy/bootstrap/internal/timerslack"
 )
 
 // shimOutlivesHost is true where a shim is a separate process.
@@ -25,7 +27,7 @@ func startAsGroup(cmd *exec.Cmd) (release func(), err error) {
 		}
 		return nil
 	}
-	return func() {}, cmd.Start()
+	return func() {}, timerslack.AsInherited(cmd.Start)
 }
 
 // checkArguments accepts all arguments: no shell interprets them.
