@@ -112,7 +112,8 @@ func (c *CacheSyncClient) LeadWithBacklog(ctx context.Context, term Term, reason
 	if ctx.Err() != nil {
 		cancel()
 	}
-	stream, err := c.rpc.Lead(streaming, &cachesyncv1.LeadRequest{Term: term.Proto(), BacklogReason: reason})
+	_, codec := commitCodecOptions()
+	stream, err := c.rpc.Lead(streaming, &cachesyncv1.LeadRequest{Term: term.Proto(), BacklogReason: reason}, codec)
 	if err != nil {
 		return Lead{}, failure(ctx, err)
 	}
