@@ -49,6 +49,21 @@ func node(t *testing.T, text string) component.Node {
 	return decoded
 }
 
+func TestParseSpendsNothingOnOptionsThatAreNotSet(t *testing.T) {
+	node, err := component.ParseYAML("{name: orders}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	options := []component.Option{{Name: "name", Type: component.TypeString}}
+	allocations := func() float64 { return testing.AllocsPerRun(3, func() { component.Parse(options, node, "") }) }
+	alone := allocations()
+	options = append(options, component.Option{Name: "poll", Type: component.TypeDuration, Default: "1s"},
+		component.Option{Name: "tls", Type: component.TypeObject, Options: options})
+	if got := allocations(); got != alone {
+		t.Errorf("%v allocations with options that are not set, and %v without them", got, alone)
+	}
+}
+
 func TestValuesAndDefaults(t *testing.T) {
 	c := component.Parse(options, node(t, "{url: u, count: 9, tags: a, ca: ca.pem, headers: {k: v}, routes: [{to: x}]}"), "dir")
 	got := []any{

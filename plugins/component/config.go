@@ -20,9 +20,9 @@ type Config struct {
 	options []Option
 	node    Node
 	dir     string
-	// prefix is the path of a nested object, with a dot at its end. absent is set if the file does not have that object.
+	// prefix is the path of a nested object, with a dot at its end.
 	prefix string
-	absent bool
+	// values has the options that the file sets. An invalid one may be nil.
 	values map[string]any
 	// invalid is set for the options that could not be parsed.
 	invalid map[string]bool
@@ -121,11 +121,17 @@ func (c *Config) Has(name string) bool {
 	return found
 }
 
-func valueOf[T any](c *Config, name string, types ...Type) T {
-	if !slices.ContainsFunc(c.options, func(o Option) bool { return o.Name == name && slices.Contains(types, o.Type) }) {
+func valueOf[T any](c *Config, name string, types ...Type) (value T) {
+	declared := false
+	for i := range c.options {
+		if option := &c.options[i]; option.Name == name {
+			declared = slices.Contains(types, option.Type)
+			value, _ = c.value(option).(T)
+		}
+	}
+	if !declared {
 		c.errorAt(c.node.Line, name, fmt.Sprintf("the component reads this option as %s, but does not declare it so; report that to its author", types[0]))
 	}
-	value, _ := c.values[name].(T)
 	return value
 }
 
@@ -183,7 +189,7 @@ func (c *Config) Object(name string) *Config {
 	if object := valueOf[*Config](c, name, TypeObject); object != nil {
 		return object
 	}
-	return c.nested(Option{Name: name}, Node{Line: c.node.Line}, true)
+	return c.unset(&Option{Name: name})
 }
 
 // Objects returns the options of each object in a list.
@@ -191,13 +197,14 @@ func (c *Config) Objects(name string) []*Config { return valueOf[[]*Config](c, n
 
 // Walk calls visit for each declared option, nested ones included. path is the name with dots, and owner has the value.
 func (c *Config) Walk(visit func(path string, option Option, owner *Config)) {
-	for _, option := range c.options {
-		visit(c.prefix+option.Name, option, c)
-		switch value := c.values[option.Name].(type) {
-		case *Config:
-			value.Walk(visit)
-		case []*Config:
-			for _, object := range value {
+	for i := range c.options {
+		option := &c.options[i]
+		visit(c.prefix+option.Name, *option, c)
+		switch option.Type {
+		case TypeObject:
+			c.Object(option.Name).Walk(visit)
+		case TypeObjects:
+			for _, object := range c.Objects(option.Name) {
 				object.Walk(visit)
 			}
 		}
@@ -211,7 +218,7 @@ func (c *Config) Secrets() []string {
 		if !option.Secret {
 			return
 		}
-		switch value := owner.values[option.Name].(type) {
+		switch value := owner.value(&option).(type) {
 		case string:
 			secrets = append(secrets, value)
 		case []string:

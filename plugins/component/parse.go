@@ -45,35 +45,44 @@ func example(options []Option) string {
 	return ""
 }
 
+// parse reads the options that are set. Most are not, and get their defaults only when they are read.
 func (c *Config) parse() {
-	c.values, c.invalid = make(map[string]any, len(c.options)), map[string]bool{}
-	names := make([]string, len(c.options))
-	for i, option := range c.options {
-		names[i] = option.Name
-		before := len(c.report.errors)
-		c.values[option.Name] = c.parseOption(option)
-		c.invalid[option.Name] = len(c.report.errors) > before
+	c.values, c.invalid = make(map[string]any, len(c.node.Items)), map[string]bool{}
+	for i := range c.options {
+		option, before := &c.options[i], len(c.report.errors)
+		if node, found := c.node.get(option.Name); found {
+			c.values[option.Name] = c.parseValue(*option, node)
+		} else if option.Required {
+			name := c.prefix + option.Name
+			c.report.add(c.node.Line, name, fmt.Sprintf("%s is missing; for example, %s", name, example([]Option{*option})), configerr.Cause{Kind: configerr.Structure})
+		}
+		if len(c.report.errors) > before {
+			c.invalid[option.Name] = true
+		}
 	}
 	for _, item := range c.node.Items {
-		if c.node.Shape == ShapeMapping && !slices.Contains(names, item.Key) {
-			c.report.add(item.KeyLine, c.prefix+item.Key, fmt.Sprintf("unknown option %q; %s", c.prefix+item.Key, spelling.Allowed(item.Key, names)),
-				configerr.Cause{Kind: configerr.Structure})
+		if _, known := c.values[item.Key]; !known && c.node.Shape == ShapeMapping {
+			c.reportUnknown(item)
 		}
 	}
 }
 
-// parseOption returns the value of an option, its default, or nil.
-func (c *Config) parseOption(option Option) any {
-	node, found := c.node.get(option.Name)
-	if found {
-		if value := c.parseValue(option, node); value != nil {
-			return value
-		}
-	} else if name := c.prefix + option.Name; option.Required && !c.absent {
-		c.report.add(c.node.Line, name, fmt.Sprintf("%s is missing; for example, %s", name, example([]Option{option})), configerr.Cause{Kind: configerr.Structure})
+func (c *Config) reportUnknown(item Node) {
+	names := make([]string, len(c.options))
+	for i := range c.options {
+		names[i] = c.options[i].Name
+	}
+	c.report.add(item.KeyLine, c.prefix+item.Key, fmt.Sprintf("unknown option %q; %s", c.prefix+item.Key, spelling.Allowed(item.Key, names)),
+		configerr.Cause{Kind: configerr.Structure})
+}
+
+// value returns the value of an option, its default, or nil.
+func (c *Config) value(option *Option) any {
+	if value := c.values[option.Name]; value != nil {
+		return value
 	}
 	if option.Type == TypeObject {
-		return c.nested(option, Node{Line: c.node.Line}, true)
+		return c.unset(option)
 	}
 	if option.Default == "" {
 		return nil
@@ -93,13 +102,13 @@ func (c *Config) parseValue(option Option, node Node) any {
 	case option.Type == TypeInts && node.Shape == ShapeList:
 		return c.parseInts(option, node)
 	case option.Type == TypeObject && node.Shape == ShapeMapping:
-		return c.nested(option, node, false)
+		return c.nested(option, node)
 	case option.Required && !option.MayBeEmpty && empty && (list || node.Shape == ShapeScalar):
 		c.errorAt(node.Line, option.Name, "must not be empty; for example, "+cmp.Or(option.Example, expected[option.Type]))
 	case option.Type == TypeObjects && node.Shape == ShapeList:
 		var objects []*Config
 		for _, item := range c.itemsOf(option, node, ShapeMapping, expected[TypeObjects]) {
-			objects = append(objects, c.nested(option, item, false))
+			objects = append(objects, c.nested(option, item))
 		}
 		return objects
 	case mapping && node.Shape == ShapeMapping:
@@ -153,10 +162,17 @@ func (c *Config) itemsOf(option Option, node Node, shape Shape, want string) []N
 	return items
 }
 
-func (c *Config) nested(option Option, node Node, absent bool) *Config {
-	nested := &Config{options: option.Options, node: node, dir: c.dir, report: c.report, prefix: c.prefix + option.Name + ".", absent: absent}
+// nested parses an object.
+func (c *Config) nested(option Option, node Node) *Config {
+	nested := c.unset(&option)
+	nested.node = node
 	nested.parse()
 	return nested
+}
+
+// unset returns an object whose options all have their defaults.
+func (c *Config) unset(option *Option) *Config {
+	return &Config{options: option.Options, node: Node{Line: c.node.Line}, dir: c.dir, report: c.report, prefix: c.prefix + option.Name + "."}
 }
 
 func (o Option) want() string {
