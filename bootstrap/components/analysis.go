@@ -46,7 +46,7 @@ type analyzer struct {
 
 	mu    sync.Mutex
 	trees map[ports.Spec]tree // by treeKey; guarded by mu
-	// learned has the resolved settings whose secrets and names are known. It is guarded by mu.
+	// learned has the resolved settings, and the paths of steps, whose secrets and names are known. It is guarded by mu.
 	learned map[fingerprint]bool
 	// linted has the fingerprint of each configuration in which lint has found no error.
 	linted sync.Map
@@ -97,7 +97,9 @@ func (a *analyzer) treeLocked(spec ports.Spec) tree {
 	// The identities of the steps are derived by now, so the node may change.
 	a.types.markCustom(root)
 	for step := range root.All {
-		redact.AddConfiguration(step.Path + " " + step.ID)
+		if a.learnsLocked(fingerprintOf([]string{step.Path, step.ID})) {
+			redact.AddConfiguration(step.Path + " " + step.ID)
+		}
 	}
 	adapterfile.Visitor(benthos.AddDefaults).Component(spec.Kind, resolved)
 	for _, leaf := range root.Leaves() {
@@ -136,12 +138,17 @@ func (a *analyzer) knownTraits(spec ports.Spec, root *steptree.Step) ports.Trait
 func (a *analyzer) learnLocked(spec ports.Spec, resolved *yaml.Node) {
 	a.secrets.LearnVariables(spec.Node, a.lookupEnv)
 	nodes := []*yaml.Node{resolved, spec.MessageID, spec.OrderBy, spec.Track}
-	settings := fingerprintOf(nil, nodes...)
-	if !a.learned[settings] && !a.learnedBefore[settings] {
+	if a.learnsLocked(fingerprintOf(nil, nodes...)) {
 		a.secrets.Learn(resolved)
 		a.addNames(nodes...)
 	}
-	a.learned[settings] = true
+}
+
+// learnsLocked adds to learned. It reports whether neither this file nor the previous one has had that entry.
+func (a *analyzer) learnsLocked(entry fingerprint) bool {
+	known := a.learned[entry] || a.learnedBefore[entry]
+	a.learned[entry] = true
+	return !known
 }
 
 // learnedSoFar returns a copy of learned.

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
@@ -29,6 +30,7 @@ type estate struct {
 	port      int
 	client    controlv1.ControlServiceClient
 	work      *components.Work
+	ownFile   *spec.Loader
 }
 
 func newEstate(tb testing.TB, workflows int) *estate {
@@ -102,7 +104,7 @@ func (e *estate) start() (stop func()) {
 	if err != nil {
 		e.Fatal(err)
 	}
-	e.work = &s.work
+	e.work, e.ownFile = &s.work, &s.ownFile
 	ctx, cancel := context.WithCancel(e.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- runChecked(ctx, s, e.options(), func(error) {}) }()
@@ -196,6 +198,20 @@ func TestDeploymentParsesEachStepOnce(t *testing.T) {
 		if trees > workflows*steps+1 || traits > steps+1 {
 			t.Errorf("version %d has parsed %d steps and derived the traits of %d, want at most %d and %d", version, trees, traits, workflows*steps+1, steps+1)
 		}
+	}
+}
+
+func TestDeploymentParsesTheOwnFileOnlyAfterAnEdit(t *testing.T) {
+	e := newEstate(t, 2)
+	defer e.start()()
+	atStart := e.ownFile.Parses()
+	e.deploy(2)
+	if parses := e.ownFile.Parses() - atStart; parses != 1 {
+		t.Errorf("a deployment has parsed the edited file %d times, want once", parses)
+	}
+	out, err := e.client.Deploy(t.Context(), &controlv1.DeployRequest{Previous: true})
+	if parses := e.ownFile.Parses() - atStart - 1; err != nil || out.Fault != "" || parses != 0 {
+		t.Errorf("the activation of another release has parsed the unchanged file %d times: %v, %v", parses, out, err)
 	}
 }
 

@@ -23,7 +23,13 @@ import (
 
 // readOwn reads the node's own files. The adapter file may be Interlok's XML. As with spec.Load, a result can accompany an error.
 func (s *setup) readOwn() (*release.Loaded, error) {
-	cfg, err := interlok.Load(s.cfg.AdapterFile, s.cfg.Properties())
+	var cfg *spec.Config
+	var err error
+	if interlok.IsXML(s.cfg.AdapterFile) {
+		cfg, err = interlok.Load(s.cfg.AdapterFile, s.cfg.Properties())
+	} else {
+		cfg, err = s.ownFile.Load(s.cfg.AdapterFile)
+	}
 	if cfg == nil {
 		return nil, err
 	}

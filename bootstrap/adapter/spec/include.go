@@ -135,6 +135,7 @@ func (r *reader) parseChannel(name string, text []byte) (*yaml.Node, error) {
 	case root.Kind != yaml.MappingNode:
 		return nil, fmt.Errorf("%s:%d: %s is not allowed in an included file; %s", r.file, root.Line, show(root), want)
 	}
+	r.keepDocument(name, text, root)
 	root = r.expand(root)
 	for i := 0; i+1 < len(root.Content); i += 2 {
 		if root.Content[i].Value == "tests" { // for bootstrap test

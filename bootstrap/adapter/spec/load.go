@@ -39,6 +39,14 @@ func Load(file string) (*Config, error) { return LoadWith(file) }
 
 // LoadWith is Load with included files that are not on disk.
 func LoadWith(file string, included ...Source) (*Config, error) {
+	text, err := readAdapter(file)
+	if err != nil {
+		return nil, err
+	}
+	return parse(file, text, included...)
+}
+
+func readAdapter(file string) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, fmt.Errorf("adapter file: %w", err)
@@ -48,7 +56,7 @@ func LoadWith(file string, included ...Source) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("adapter file %s: %w", file, err)
 	}
-	return parse(file, text, included...)
+	return text, nil
 }
 
 func parse(file string, text []byte, included ...Source) (*Config, error) {
@@ -99,6 +107,9 @@ func parseWith(file string, text []byte, lines map[int]int, overrides Variables,
 		return nil, withoutSecrets(err, string(decoded))
 	}
 	r := &reader{file: file, texts: []string{string(decoded)}, files: others, sources: []Source{{Path: file, Text: text}}}
+	if lines == nil {
+		r.keepDocument(file, text, root)
+	}
 	renumber(root, lines)
 	if root = r.expand(root); r.tooLarge {
 		return nil, r.hidden(r.err())

@@ -25,6 +25,7 @@ var (
 	// CustomPlaceholder replaces Placeholder if the properties change the syntax of variables.
 	CustomPlaceholder = regexp.MustCompile(`[%$]\w*` + inBraces + `|\$[A-Z_]+\$`)
 	notInName         = regexp.MustCompile(`[^\w.]`)
+	pieceName         = regexp.MustCompile(`piece\d+_[\w.]+`)
 )
 
 // ParsedAsXML returns a value as the XML parser reads it: Interlok replaces variables before it parses the file.
@@ -56,10 +57,13 @@ func ReplacePieces(name, value string, inCDATA bool, placeholder *regexp.Regexp,
 	return strings.Join(out, "")
 }
 
-// addPieces defines those pieces of a value that an adapter file refers to.
-func (v Variables) addPieces(adapter []byte, name, value string) {
+// piecesIn returns the names of the pieces that an adapter file refers to, as one text.
+func piecesIn(adapter []byte) []byte { return bytes.Join(pieceName.FindAll(adapter, -1), []byte(" ")) }
+
+// addPieces defines those pieces of a value that are in used, a result of piecesIn.
+func (v Variables) addPieces(used []byte, name, value string) {
 	define := func(name, piece string) string {
-		if bytes.Contains(adapter, []byte(name)) {
+		if bytes.Contains(used, []byte(name)) {
 			v[name] = piece
 		}
 		return ""
@@ -72,13 +76,13 @@ func (v Variables) addPieces(adapter []byte, name, value string) {
 
 // pieces returns those that an adapter file refers to, of the values as Interlok reads them. v must not be expanded yet.
 func (v Variables) pieces(adapter []byte) Variables {
-	trimmed, found := Variables{}, Variables{}
+	trimmed, found, used := Variables{}, Variables{}, piecesIn(adapter)
 	for name, value := range v {
 		trimmed[name] = strings.TrimFunc(value, func(r rune) bool { return r <= ' ' })
 	}
 	if trimmed.Expand() == nil { // the caller gets the same error
 		for name, value := range trimmed {
-			found.addPieces(adapter, name, value)
+			found.addPieces(used, name, value)
 		}
 	}
 	return found

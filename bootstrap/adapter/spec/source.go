@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +19,14 @@ type Source struct {
 	// Path is where the adapter file was read or, for an included file, the name by which the adapter file refers to it.
 	Path string
 	Text []byte
+	// parsed is set for the adapter file and the files of channels in a Config.
+	parsed *parsedText
+}
+
+// parsedText is a text with its YAML document, which is read-only.
+type parsedText struct {
+	text []byte
+	root *yaml.Node
 }
 
 // Variables reports whether it is a file of variables.
@@ -60,20 +69,35 @@ func (r *reader) include(name, path string) ([]byte, error) {
 	return text, err
 }
 
-// Tree parses the file, and writes out its aliases. It returns nil for a file that is YAML only when its variables are replaced.
+// keepDocument lets Tree use the document of a source's text. The reader must not change root.
+func (r *reader) keepDocument(name string, text []byte, root *yaml.Node) {
+	if i := slices.IndexFunc(r.sources, func(s Source) bool { return s.Path == name }); i >= 0 {
+		r.sources[i].parsed = &parsedText{text, root}
+	}
+}
+
+// Tree returns a new tree of the file, with its aliases written out. It returns nil for a file that is YAML only when its variables are replaced.
 func (s Source) Tree() *yaml.Node {
 	if s.Variables() {
 		return variablesTree(s.Text)
+	}
+	root := s.document()
+	if root != nil {
+		root, _ = yamltree.Expand(root, maxNodes) // Load has reported the problems
+	}
+	return root
+}
+
+// document returns the read-only YAML document of the file, or nil.
+func (s Source) document() *yaml.Node {
+	if s.parsed != nil && bytes.Equal(s.parsed.text, s.Text) {
+		return s.parsed.root
 	}
 	text, err := textfile.UTF8(s.Text)
 	if err != nil {
 		return nil
 	}
-	root, err := document(s.Path, text)
-	if err != nil {
-		return nil
-	}
-	root, _ = yamltree.Expand(root, maxNodes) // Load has reported the problems
+	root, _ := document(s.Path, text) // Load has reported the error
 	return root
 }
 

@@ -64,11 +64,11 @@ func (p SystemProperties) Source(adapter []byte) (Source, error) {
 		}
 		source.Text = fmt.Appendf(source.Text, "%s%s=%s\n", SystemPrefix, name, propertyEscape.Replace(value))
 	}
-	pieces := Variables{}
+	pieces, used := Variables{}, piecesIn(adapter)
 	for key := range p {
 		name := strings.TrimPrefix(key, "sysprop.")
 		value, _ := p.Lookup(name)
-		pieces.addPieces(adapter, SystemPrefix+name, value)
+		pieces.addPieces(used, SystemPrefix+name, value)
 	}
 	source.Text = append(source.Text, pieces.Text()...)
 	return source, nil

@@ -1,7 +1,6 @@
 package release
 
 import (
-	"os"
 	"slices"
 
 	"gopkg.in/yaml.v3"
@@ -19,10 +18,7 @@ var (
 
 // keyFiles returns the keys and certificates that components read only when they start.
 func keyFiles(cfg *spec.Config) (paths []string) {
-	add := func(node *yaml.Node) {
-		resolved, _ := document.Source{Lookup: os.LookupEnv}.Resolve(node) // the check of the component reports errors
-		paths = append(paths, keyFilesIn(resolved, false)...)
-	}
+	add := func(node *yaml.Node) { paths = append(paths, keyFilesIn(withValues(node), false)...) }
 	if cfg.Resources != nil {
 		add(cfg.Resources)
 	}

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -80,13 +81,14 @@ func (l *Loaded) PrivateNotices(all bool) (notices []string) {
 
 // privateValues returns spec.Snapshot.PrivateValues.
 func (l *Loaded) privateValues() (values []string) {
-	public := l.vocabulary()
+	words := sync.OnceValue(l.vocabulary) // most releases have no private file
+	isPublic := func(value string) bool { return words().has(value) }
 	for _, r := range l.nodeFiles() {
-		values = append(values, privatefile.ValuesOf(r.path, public.has)...)
+		values = append(values, privatefile.ValuesOf(r.path, isPublic)...)
 	}
 	for _, f := range l.privateFiles() {
 		if f.Language == table {
-			values = append(values, privatefile.Values(string(f.Text), public.has)...)
+			values = append(values, privatefile.Values(string(f.Text), isPublic)...)
 		}
 	}
 	for _, b := range l.bundles {
@@ -103,7 +105,7 @@ func (l *Loaded) privateValues() (values []string) {
 		info, err := os.Stat(file)
 		for name, value := range variables {
 			values = append(values, redact.InSetting(name, value)...)
-			if err == nil && privatefile.Is(info) && mayBeSecret(name, value) && !public.has(value) {
+			if err == nil && privatefile.Is(info) && mayBeSecret(name, value) && !isPublic(value) {
 				values = append(values, value)
 			}
 		}

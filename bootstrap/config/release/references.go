@@ -173,11 +173,17 @@ const resourcesPlace = "resources"
 // roots returns the references of an adapter by their places, which unlike the paths do not depend on the variables of a node.
 func roots(cfg *spec.Config) map[string]reference {
 	found := map[string]reference{}
-	eachComponent(cfg, func(name string, node *yaml.Node) {
-		resolved, _ := document.Source{Lookup: os.LookupEnv}.Resolve(node) // the check of the component reports errors
-		addPlaces(found, name, resolved)
-	})
+	eachComponent(cfg, func(name string, node *yaml.Node) { addPlaces(found, name, withValues(node)) })
 	return found
+}
+
+// withValues returns a read-only node of a Config with its variables replaced.
+func withValues(node *yaml.Node) *yaml.Node {
+	if !hasVariable(node) {
+		return node
+	}
+	resolved, _ := document.Source{Lookup: os.LookupEnv}.Resolve(node) // the check of the component reports errors
+	return resolved
 }
 
 // unresolvedRoots returns the references with a variable in the components that lack one on this node. Their paths are as they are written.
