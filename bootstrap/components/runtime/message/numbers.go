@@ -1,10 +1,8 @@
 package message
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
-	"io"
 	"math"
 	"strconv"
 	"strings"
@@ -64,17 +62,9 @@ func (k RepeatedKeys) ParseJSON(content []byte, floats bool) (any, error) {
 	if err := k.check(text); err != nil {
 		return nil, err
 	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	var value any
-	if err := decoder.Decode(&value); err != nil {
-		return nil, LocateJSON(text, err)
-	}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("there is more content after the document; for one document a line, split the lines first")
-	}
-	if !floats {
-		return value, nil
+	value, err := decodeJSON(text)
+	if err != nil || !floats {
+		return value, err
 	}
 	return MapNumbers(value, func(number json.Number) any {
 		// A long integer can be written the same as its float, and still differ from it: int64() would show that.
