@@ -109,7 +109,7 @@ var signedNumber = regexp.MustCompile(`-?(\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)`)
 // yieldJoined yields the long numbers that touch a dot or a hyphen, as in order-9007199254740993.json. A hyphen may or
 // may not be a sign. It returns false if yield has.
 func yieldJoined(run []byte, yield func([]byte) bool) bool {
-	if len(run) <= floatDigits {
+	if len(run) <= floatDigits || !bytes.ContainsAny(run, ".eE+-") { // numbersIn has yielded a run of digits
 		return true
 	}
 	for _, number := range signedNumber.FindAllSubmatch(run, -1) {

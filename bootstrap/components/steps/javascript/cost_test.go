@@ -33,6 +33,17 @@ func TestShortScriptsLeaveLittleWork(t *testing.T) {
 	}
 }
 
+func TestLongNumberInTheMetadataIsReadOnce(t *testing.T) {
+	s, part := smallScript()
+	allocations := func(name string) float64 {
+		part.Metadata["fs_name"] = name
+		return testing.AllocsPerRun(10, func() { _ = s.checkNumbers(part, part) })
+	}
+	if added := allocations("1799431887123456789") - allocations("orders"); added > 20 {
+		t.Errorf("a file name of 19 digits adds %v allocations to the check of the numbers", added)
+	}
+}
+
 // BenchmarkAnswer is the work of a worker.
 func BenchmarkAnswer(b *testing.B) {
 	s, part := smallScript()

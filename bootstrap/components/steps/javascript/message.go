@@ -80,14 +80,25 @@ func isMissing(value goja.Value) bool {
 	return value == nil || goja.IsNull(value) || goja.IsUndefined(value)
 }
 
+// logMethods has the two methods of log for each level.
+var logMethods = []struct {
+	write, isEnabled string
+	level            slog.Level
+}{
+	{"trace", "isTraceEnabled", slog.LevelDebug},
+	{"debug", "isDebugEnabled", slog.LevelDebug},
+	{"info", "isInfoEnabled", slog.LevelInfo},
+	{"warn", "isWarnEnabled", slog.LevelWarn},
+	{"error", "isErrorEnabled", slog.LevelError},
+}
+
 // logObject returns the methods of log. Each {} in the text is replaced by the next argument.
 func logObject(least slog.Level, write func(slog.Level, string)) map[string]any {
-	methods := map[string]any{}
-	for name, level := range map[string]slog.Level{
-		"trace": slog.LevelDebug, "debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
-	} {
-		methods["is"+strings.ToUpper(name[:1])+name[1:]+"Enabled"] = func() bool { return level >= least }
-		methods[name] = func(text string, arguments ...string) {
+	methods := make(map[string]any, 2*len(logMethods))
+	for _, names := range logMethods {
+		level := names.level
+		methods[names.isEnabled] = func() bool { return level >= least }
+		methods[names.write] = func(text string, arguments ...string) {
 			if level < least {
 				return
 			}

@@ -20,8 +20,12 @@ func (s *service) checkNumbers(before, after *component.Message) error {
 	if roundings == nil {
 		return nil
 	}
+	output, inStrings := writtenTexts(before, after), !s.hasBigIntegers
+	if roundings.Check(output, inStrings) == nil { // Except can only remove errors
+		return nil
+	}
 	roundings.Except(input)
-	if err := roundings.Check(textsOf(after), !s.hasBigIntegers); err != nil {
+	if err := roundings.Check(output, inStrings); err != nil {
 		return component.Content(fmt.Errorf("script: %w", err))
 	}
 	return nil
@@ -33,6 +37,17 @@ func textsOf(part *component.Message) []byte {
 	for key := range part.Metadata {
 		text, _ := metadataText(part, key).(string)
 		texts = append(append(texts, ' '), text...)
+	}
+	return texts
+}
+
+// writtenTexts is textsOf without the metadata that a script has left as it was. A script sets only strings.
+func writtenTexts(before, after *component.Message) []byte {
+	texts := bytes.Clone(after.Content)
+	for key, value := range after.Metadata {
+		if text, is := value.(string); is && before.Metadata[key] != text {
+			texts = append(append(texts, ' '), text...)
+		}
 	}
 	return texts
 }
