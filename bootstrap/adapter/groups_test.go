@@ -425,8 +425,8 @@ func TestWaitsForTheMirror(t *testing.T) {
 			calls := w.calls()
 			produce := func(i int) int { return slices.Index(calls, fmt.Sprintf("%s small%d as small%[2]d", toProducer, i)) }
 			for i := 1; i < messages && test.obstacle != " "; i++ {
-				if slices.Index(calls, fmt.Sprint("process ", test.service, " small", i)) < produce(i-1) {
-					t.Fatalf("%+v: small%d was processed before its predecessor was written", test, i)
+				if test.service == "lookup" && slices.Index(calls, fmt.Sprint("process lookup small", i)) < produce(i-1) {
+					t.Fatalf("%+v: small%d was looked up before its predecessor was written", test, i)
 				}
 				if slices.Index(calls, fmt.Sprint("mirror done small", i-1)) > produce(i) {
 					t.Fatalf("%+v: a crash could repeat small%d and its predecessor", test, i)

@@ -25,6 +25,8 @@ type Pace struct {
 	Selective bool
 	// LooksAhead: lookups run ahead too. Their results are committed before the group is written, so that no master repeats them.
 	LooksAhead bool
+	// ServesAhead: messages go to the producer one at a time, but may pass their services before earlier ones have their outcomes.
+	ServesAhead bool
 	// Obstacle is why messages go to the producer one at a time; "" if they do not. Step is the step that it describes, if any.
 	Step, Obstacle string
 }
@@ -69,6 +71,7 @@ func (p *Policy) Pace(c Conditions) Pace {
 		pace.ReadsAhead, pace.RunsAhead, pace.LooksAhead = true, true, c.Disjoint
 	default: // the next master doubts every message for an idempotent producer, because the mirror does not record their produce
 		pace.ReadsAhead = !unmirrored && (recognises || !idempotent)
+		pace.ServesAhead = pace.ReadsAhead && !pace.Groups && p.mayServeEarly()
 		if pace.Step, pace.Obstacle = p.Producer, "takes no groups"; pace.Groups {
 			pace.Step, pace.Obstacle = p.Services[lookup].ID, "has to see what the previous message has written"
 		} else if grouping != ports.NoGroups {
@@ -103,6 +106,14 @@ func (p *Policy) obstacle() string {
 		return "an agent could change its messages at the producer, so that a repeat would not be recognised"
 	}
 	return ""
+}
+
+// mayServeEarly reports whether it makes no difference when a message passes the services. Their results must depend on the message alone,
+// and a deployment must return it to its source, so that it passes the new services.
+func (p *Policy) mayServeEarly() bool {
+	dependsOnTime := func(s Service) bool { return s.needsTurn() || s.mayDiffer() }
+	returnsToSource := !p.Source.Transient && !p.Source.EarlyAck
+	return returnsToSource && !p.Hooked && !slices.ContainsFunc(p.Services, dependsOnTime)
 }
 
 // Windowed reports whether the workflow accepts that a crash repeats several messages.

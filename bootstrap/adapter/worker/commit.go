@@ -21,6 +21,9 @@ func (t *task) changes() []cluster.Op { return t.appendChanges(nil) }
 func (t *task) hasChanges() bool { return len(t.appendChanges(make([]cluster.Op, 0, 2))) > 0 }
 
 func (t *task) appendChanges(ops []cluster.Op) []cluster.Op {
+	if t.savesAhead {
+		return append(ops, t.deferred...)
+	}
 	switch t.request.(type) {
 	case flow.Receive, flow.ReceiveAtStop:
 		op := t.reception()
@@ -112,6 +115,10 @@ func (l *Loop) commit(group []*task, withProducing bool) (postponed int) {
 	for i, results := range l.offer(ctx, withProducing, tasks...) {
 		t, r := tasks[i], ports.JoinResults(results)
 		switch _, receives := t.request.(flow.Receive); {
+		case t.savesAhead:
+			if r.Err == nil && !r.Done { // or else its produce offers them again, and handles the result
+				t.deferred = nil
+			}
 		case r.Err == nil && receives && !r.Done && postponed < len(group):
 			withdrawals = append(withdrawals, ports.Change(cluster.OpReleased, t.id))
 		case r.Err == nil && t.owesCommit: // its produce is under way

@@ -51,6 +51,8 @@ type task struct {
 	deferred []cluster.Op
 	// owesCommit says that the deferred changes and the worker's previous end wait for the first note of the producer.
 	owesCommit bool
+	// savesAhead is set while a commit takes only the deferred changes of the task, and not its request; see quickcalls.go.
+	savesAhead bool
 	// ownClaims is the ports.Call.Claims of services unless the accepted writes are recorded.
 	ownClaims ports.PartWrites
 	owners    ports.Owners
