@@ -1,7 +1,9 @@
 package ledger
 
 import (
+	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -26,4 +28,23 @@ func TestSnapshotsOfAWindowOutlastItsBlocks(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The ids of a window share few objects, and those are freed as their ids leave.
+func TestIDsOfAWindowShareTheirMemory(t *testing.T) {
+	const count = 20_000
+	liveObjects := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapObjects)
+	}
+	before, w := liveObjects(), newWindow(Limits{DedupeCount: count, DedupeTime: time.Hour})
+	for i := range 10 * count {
+		w.add(Finished{MessageID: strings.Repeat("f", 100) + strconv.Itoa(i)})
+	}
+	if objects := liveObjects() - before; objects > count/50 {
+		t.Errorf("%d ids are in %d objects", count, objects)
+	}
+	runtime.KeepAlive(&w)
 }

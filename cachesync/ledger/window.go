@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster/idtag"
@@ -52,6 +53,8 @@ type queue struct {
 	// their arrays, so an id is never overwritten.
 	blocks [][]numbered
 	length int
+	// text has the newest ids, and room for the next ones.
+	text strings.Builder
 	// newest has the attributes of the id that was added last.
 	newest *attributes
 	// details is the size of the details of the receipts.
@@ -66,6 +69,21 @@ type queue struct {
 
 // blockIDs is the length from which a block is not enlarged. One array for all ids would have to be copied to free the oldest.
 const blockIDs = 512
+
+// textBytes is the most memory that several ids share.
+const textBytes = 32 << 10
+
+// keep returns a copy of an id that shares its memory with its neighbours in the queue, which leave at about the same time. With one object
+// for each id, the garbage collector would spend most of its time on the window.
+func (q *queue) keep(id string) string {
+	if q.text.Cap()-q.text.Len() < len(id) {
+		q.text.Reset()
+		q.text.Grow(max(len(id), min(len(id)*q.length/8, textBytes)))
+	}
+	start := q.text.Len()
+	q.text.WriteString(id)
+	return q.text.String()[start:]
+}
 
 func (q *queue) len() int          { return q.length }
 func (q *queue) oldest() *numbered { return &q.blocks[0][0] }
@@ -124,6 +142,8 @@ func (w *window) prune(nowMilli int64) {
 
 // add remembers an id.
 func (w *window) add(f Finished) {
+	q := w.queueOf(f.WorkflowID)
+	f.MessageID = q.keep(f.MessageID)
 	w.ids[f.MessageID] = f.UnixMilli
 	delete(w.elsewhere, f.MessageID)
 	if f.Elsewhere {
@@ -136,7 +156,6 @@ func (w *window) add(f Finished) {
 	if f.Receipt != "" {
 		w.receipts[f.MessageID] = f.Receipt
 	}
-	q := w.queueOf(f.WorkflowID)
 	f.WorkflowID, w.latest = q.workflow, q.workflow // all ids of a workflow share one string
 	w.added++
 	id := newNumbered(f, w.added, q.newest)
