@@ -35,7 +35,7 @@ type Preloader interface {
 type preloader struct {
 	life context.Context
 	rpc  cachesyncv1.CacheSyncServiceClient
-	// window bounds the bytes that are being preloaded.
+	// window bounds the bytes that the plugin receives or keeps. commitWindow does not count them.
 	window *semaphore.Weighted
 	// notServed is set once the plugin has reported that.
 	notServed atomic.Bool
@@ -75,16 +75,17 @@ func (p *preloader) movePayload(ctx context.Context, request *cachesyncv1.Commit
 
 // send returns the id under which the plugin keeps the payload of a change until ctx ends.
 func (p *preloader) send(ctx context.Context, change *cachesyncv1.CommitRequest, payload []byte) (uint64, error) {
-	if err := p.window.Acquire(ctx, int64(len(payload))); err != nil {
+	size := int64(len(payload))
+	if err := p.window.Acquire(ctx, size); err != nil {
 		return 0, err
 	}
-	defer p.window.Release(int64(len(payload)))
+	context.AfterFunc(ctx, func() { p.window.Release(size) })
 	call, err := p.rpc.Preload(ctx)
 	if err != nil {
 		return 0, err
 	}
 	// If a send fails, the receive below reports why.
-	_ = call.Send(&cachesyncv1.PreloadRequest{Term: change.GetTerm(), Op: proto.CloneOf(change.GetOp()), Size: uint32(len(payload))})
+	_ = call.Send(&cachesyncv1.PreloadRequest{Term: change.GetTerm(), Op: proto.CloneOf(change.GetOp()), Size: uint32(size)})
 	for piece := range slices.Chunk(payload, preloadPiece) {
 		if call.Send(&cachesyncv1.PreloadRequest{Piece: piece}) != nil {
 			break

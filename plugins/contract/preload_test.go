@@ -6,7 +6,9 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-plugin"
 	"google.golang.org/grpc"
@@ -111,6 +113,41 @@ func TestAbandonedPreloadIsReleased(t *testing.T) {
 	<-m.released
 	if o := settled.wait()["large"]; o.result != contract.Committed || !bytes.Equal((<-m.committed).Payload, largeOp().Payload) {
 		t.Errorf("the change has not carried its payload: %+v", o)
+	}
+}
+
+// stalledMirror preloads at once, and leaves it to the test to settle the changes.
+type stalledMirror struct {
+	*scriptedMirror
+	preloads atomic.Int64
+}
+
+func (m *stalledMirror) Preload(context.Context, contract.Term, contract.Op) (release func()) {
+	m.preloads.Add(1)
+	return func() {}
+}
+
+func TestPreloadsAreBoundedUntilTheirChangesAreSettled(t *testing.T) {
+	unsettled := make(chan func(contract.CommitResult, error), 3)
+	m := &stalledMirror{scriptedMirror: &scriptedMirror{
+		onCommit: func(_ contract.Term, _ contract.Op, _ bool, settle func(contract.CommitResult, error)) { unsettled <- settle },
+	}}
+	client, large := serveLarge(t, m), op("large")
+	large.Payload = make([]byte, contract.MaxPayload/2+1)
+	client.Commit(t.Context(), term, large, true, nil)
+	settleFirst := <-unsettled
+
+	var second sync.WaitGroup
+	second.Go(func() { client.Commit(t.Context(), term, large, true, nil) })
+	select {
+	case <-unsettled:
+		t.Errorf("the plugin keeps two payloads of %d bytes", len(large.Payload))
+	case <-time.After(500 * time.Millisecond):
+	}
+	settleFirst(contract.Committed, nil)
+	second.Wait()
+	if preloads := m.preloads.Load(); preloads != 2 {
+		t.Errorf("%d of 2 payloads were preloaded", preloads)
 	}
 }
 
