@@ -11,16 +11,10 @@ import (
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
-// servedCommits is the plugin's end of a call of Commit or CommitSocket.
-type servedCommits interface {
-	Send(*cachesyncv1.CommitResponse) error
-	Recv() (*cachesyncv1.CommitRequest, error)
-}
-
 // serveCommits is the plugin's side of the stream of commits: changes go to the mirror in the order of the
 // stream, and answers go back in the order in which they are settled.
-func serveCommits(ctx context.Context, stream servedCommits, to CacheSync, preloaded *preloads) error {
-	ctx, cancel := context.WithCancel(ctx)
+func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, to CacheSync, preloaded *preloads) error {
+	ctx, cancel := context.WithCancel(stream.Context())
 	out := &answers{wake: make(chan struct{}, 1)}
 	var sending sync.WaitGroup
 	sending.Go(func() { out.send(ctx, stream) })
@@ -79,7 +73,7 @@ func (a *answers) add(answer *cachesyncv1.CommitResponse) {
 }
 
 // send sends until ctx ends or the stream does.
-func (a *answers) send(ctx context.Context, stream servedCommits) {
+func (a *answers) send(ctx context.Context, stream cachesyncv1.CacheSyncService_CommitServer) {
 	for {
 		select {
 		case <-ctx.Done():

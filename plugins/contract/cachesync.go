@@ -110,7 +110,7 @@ func (s *cacheSyncServer) Recorded(ctx context.Context, r *cachesyncv1.RecordedR
 }
 
 func (s *cacheSyncServer) Commit(stream cachesyncv1.CacheSyncService_CommitServer) error {
-	return serveCommits(stream.Context(), stream, s.impl, &s.preloads)
+	return serveCommits(stream, s.impl, &s.preloads)
 }
 
 func (s *cacheSyncServer) Watch(_ *cachesyncv1.WatchRequest, stream cachesyncv1.CacheSyncService_WatchServer) error {
@@ -163,7 +163,6 @@ func (c *CacheSyncClient) Configure(ctx context.Context, config MirrorConfig) (M
 	if err != nil {
 		return MirrorInfo{}, fromStatus(ctx, c.plugin, "configure", err)
 	}
-	c.commits.openSocket(ctx)
 	return MirrorInfo{Name: r.GetName(), Version: r.GetVersion(), Address: r.GetAddress()}, nil
 }
 

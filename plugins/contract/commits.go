@@ -27,8 +27,8 @@ const (
 	commitWindow = MaxPayload + 8192*entryOverhead
 )
 
-// commits is the client's side of the stream of commits: it is opened by openSocket or by the first change, carries all changes in the order
-// of the calls, and is opened again after it broke.
+// commits is the client's side of the stream of commits: it is opened by the first change, carries all of them in the order of the calls,
+// and is opened again after it broke.
 type commits struct {
 	life   context.Context
 	end    context.CancelFunc
@@ -53,15 +53,9 @@ func newCommits(ctx context.Context, rpc cachesyncv1.CacheSyncServiceClient, plu
 	return &commits{life: life, end: end, plugin: plugin, rpc: rpc, turn: make(chan struct{}, 1), preloader: newPreloader(life, rpc)}
 }
 
-// commitCall is the host's end of a call of Commit or CommitSocket.
-type commitCall interface {
-	Send(*cachesyncv1.CommitRequest) error
-	Recv() (*cachesyncv1.CommitResponse, error)
-}
-
-// commitStream is one such call and what is unanswered on it.
+// commitStream is one gRPC stream and what is unanswered on it.
 type commitStream struct {
-	rpc    commitCall
+	rpc    cachesyncv1.CacheSyncService_CommitClient
 	broken context.Context // ends with the stream
 	cancel context.CancelFunc
 	window *semaphore.Weighted
@@ -187,9 +181,8 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 	return nil
 }
 
-// sendBuffer is how much may be unanswered before a send can wait for the plugin. gRPC takes 64 KiB, and a socket about 200 small
-// messages.
-const sendBuffer = 16 << 10
+// sendBuffer is how much may be unanswered before a send can wait for the plugin. gRPC takes 64 KiB.
+const sendBuffer = 48 << 10
 
 func (c *commits) late(ctx context.Context) error {
 	return fmt.Errorf("plugin %s: commit: too much is unanswered: %w", c.plugin, context.Cause(ctx))
@@ -214,18 +207,13 @@ func (c *commits) stream() (*commitStream, error) {
 		cancel()
 		return nil, fromStatus(c.life, c.plugin, "commit", err)
 	}
-	return c.use(broken, cancel, rpc), nil
-}
-
-// use makes a call the open stream. The caller must have the turn.
-func (c *commits) use(broken context.Context, cancel context.CancelFunc, rpc commitCall) *commitStream {
 	s := &commitStream{
 		rpc: rpc, broken: broken, cancel: cancel,
 		window: semaphore.NewWeighted(commitWindow), open: map[uint64]unanswered{},
 	}
 	c.current = s
 	c.running.Go(func() { c.receive(s) })
-	return s
+	return s, nil
 }
 
 // close ends the stream and waits until everything on it is settled.

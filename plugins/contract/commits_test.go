@@ -40,7 +40,7 @@ func TestCommitsKeepTheirOrder(t *testing.T) {
 func TestCommitsFromManyGoroutines(t *testing.T) {
 	var mu sync.Mutex
 	last := map[string]int{}
-	m := configured(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, _ bool, settle func(contract.CommitResult, error)) {
+	m := mirror(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, _ bool, settle func(contract.CommitResult, error)) {
 		mu.Lock()
 		defer mu.Unlock()
 		if last[op.WorkflowID] != len(op.Step) {
@@ -91,7 +91,7 @@ func TestCommitOutcomes(t *testing.T) {
 }
 
 func TestQuietCommitsSpeakOnlyOfRefusal(t *testing.T) {
-	m := configured(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
+	m := mirror(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
 		switch op.MessageID {
 		case "good":
 			settle(contract.Committed, nil)
@@ -118,7 +118,7 @@ func TestQuietCommitsSpeakOnlyOfRefusal(t *testing.T) {
 
 // What gRPC cannot carry is refused alone, and takes nothing with it.
 func TestCommitRefusesWhatCannotTravel(t *testing.T) {
-	m := configured(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, _ bool, settle func(contract.CommitResult, error)) {
+	m := mirror(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, _ bool, settle func(contract.CommitResult, error)) {
 		settle(contract.Committed, nil)
 	}})
 	settled := newSettlements(t)
@@ -173,7 +173,7 @@ func TestCommitsEndWithThePlugin(t *testing.T) {
 // The host lets go: the same.
 func TestCommitsEndWithTheClient(t *testing.T) {
 	arrived := make(chan struct{}, 3)
-	m := configured(t, &scriptedMirror{onCommit: func(contract.Term, contract.Op, bool, func(contract.CommitResult, error)) {
+	m := mirror(t, &scriptedMirror{onCommit: func(contract.Term, contract.Op, bool, func(contract.CommitResult, error)) {
 		arrived <- struct{}{}
 	}})
 	settled := newSettlements(t)
@@ -204,7 +204,7 @@ func TestCommitsEndWithTheClient(t *testing.T) {
 // A mirror that does not answer makes Commit wait; nothing piles up in the host.
 func TestCommitsPushBack(t *testing.T) {
 	settles := make(chan func(contract.CommitResult, error), 1000)
-	m := configured(t, &scriptedMirror{onCommit: func(_ contract.Term, _ contract.Op, _ bool, settle func(contract.CommitResult, error)) {
+	m := mirror(t, &scriptedMirror{onCommit: func(_ contract.Term, _ contract.Op, _ bool, settle func(contract.CommitResult, error)) {
 		settles <- settle
 	}})
 	const size = 1 << 20

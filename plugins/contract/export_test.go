@@ -35,17 +35,6 @@ func ToAndFromStep(v profiler.StepEvent) profiler.StepEvent {
 	return fromSteps(toSteps([]profiler.StepEvent{v}))[0]
 }
 
-// UsesSocket reports whether the next commit would travel over a socket.
-func (c *CacheSyncClient) UsesSocket() bool {
-	c.commits.turn <- struct{}{}
-	defer func() { <-c.commits.turn }()
-	if c.commits.current == nil || c.commits.current.broken.Err() != nil {
-		return false
-	}
-	_, is := c.commits.current.rpc.(hostSocket)
-	return is
-}
-
 // MaxStepsInMessage is how many steps go into one message.
 const MaxStepsInMessage = maxStepsInMessage
 

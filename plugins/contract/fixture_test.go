@@ -32,10 +32,6 @@ type scriptedMirror struct {
 	onWatch  func(ctx context.Context, changed func(contract.MirrorState)) error
 }
 
-func (*scriptedMirror) Configure(context.Context, contract.MirrorConfig) (contract.MirrorInfo, error) {
-	return contract.MirrorInfo{}, nil
-}
-
 func (m *scriptedMirror) Commit(_ context.Context, term contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
 	m.onCommit(term, op, quiet, settle)
 }
@@ -51,16 +47,6 @@ func (m *scriptedMirror) Watch(ctx context.Context, changed func(contract.Mirror
 // mirror serves m and gives the host's client.
 func mirror(t testing.TB, m contract.CacheSync) contract.CacheSync {
 	return contracttest.Pair(t, contract.Plugin{Name: "fake", CacheSync: m}).CacheSync
-}
-
-// configured is mirror after Configure, so that on Linux commits travel over a socket.
-func configured(t *testing.T, m *scriptedMirror) contract.CacheSync {
-	t.Helper()
-	client := mirror(t, m)
-	if _, err := client.Configure(t.Context(), contract.MirrorConfig{}); err != nil {
-		t.Fatal(err)
-	}
-	return client
 }
 
 var term = contract.Term{Number: 1, Node: "n"}

@@ -1953,95 +1953,6 @@ func (x *CommitRequest) GetPreloaded() uint64 {
 	return 0
 }
 
-type CommitSocketRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CommitSocketRequest) Reset() {
-	*x = CommitSocketRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CommitSocketRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CommitSocketRequest) ProtoMessage() {}
-
-func (x *CommitSocketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CommitSocketRequest.ProtoReflect.Descriptor instead.
-func (*CommitSocketRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
-}
-
-type CommitSocketResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name of an abstract socket of Linux, after an @.
-	Address       string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	Secret        string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CommitSocketResponse) Reset() {
-	*x = CommitSocketResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CommitSocketResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CommitSocketResponse) ProtoMessage() {}
-
-func (x *CommitSocketResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CommitSocketResponse.ProtoReflect.Descriptor instead.
-func (*CommitSocketResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
-}
-
-func (x *CommitSocketResponse) GetAddress() string {
-	if x != nil {
-		return x.Address
-	}
-	return ""
-}
-
-func (x *CommitSocketResponse) GetSecret() string {
-	if x != nil {
-		return x.Secret
-	}
-	return ""
-}
-
 // The first PreloadRequest of a call has term, op and size. The others have the pieces of the payload, in order.
 type PreloadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2056,7 +1967,7 @@ type PreloadRequest struct {
 
 func (x *PreloadRequest) Reset() {
 	*x = PreloadRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +1979,7 @@ func (x *PreloadRequest) String() string {
 func (*PreloadRequest) ProtoMessage() {}
 
 func (x *PreloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +1992,7 @@ func (x *PreloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreloadRequest.ProtoReflect.Descriptor instead.
 func (*PreloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PreloadRequest) GetTerm() *v1.Term {
@@ -2121,7 +2032,7 @@ type PreloadResponse struct {
 
 func (x *PreloadResponse) Reset() {
 	*x = PreloadResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2133,7 +2044,7 @@ func (x *PreloadResponse) String() string {
 func (*PreloadResponse) ProtoMessage() {}
 
 func (x *PreloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2146,7 +2057,7 @@ func (x *PreloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreloadResponse.ProtoReflect.Descriptor instead.
 func (*PreloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PreloadResponse) GetId() uint64 {
@@ -2174,7 +2085,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2097,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2110,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CommitResponse) GetSequence() uint64 {
@@ -2259,7 +2170,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2182,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2195,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{40}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
 }
 
 // MirrorState is what the host must know at any time.
@@ -2330,7 +2241,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2253,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2266,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{41}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MirrorState) GetPosition() *v1.Position {
@@ -2486,7 +2397,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2409,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2422,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{42}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WatchResponse) GetState() *MirrorState {
@@ -2529,7 +2440,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2452,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2465,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{43}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{41}
 }
 
 // PeerStatus is another node, as the master sees it; on a standby as the election has heard of it.
@@ -2582,7 +2493,7 @@ type PeerStatus struct {
 
 func (x *PeerStatus) Reset() {
 	*x = PeerStatus{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2505,7 @@ func (x *PeerStatus) String() string {
 func (*PeerStatus) ProtoMessage() {}
 
 func (x *PeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2518,7 @@ func (x *PeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStatus.ProtoReflect.Descriptor instead.
 func (*PeerStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{44}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PeerStatus) GetNodeId() string {
@@ -2722,7 +2633,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[45]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2645,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[45]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2658,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{45}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -2935,7 +2846,7 @@ type RoomUse struct {
 
 func (x *RoomUse) Reset() {
 	*x = RoomUse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[46]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2947,7 +2858,7 @@ func (x *RoomUse) String() string {
 func (*RoomUse) ProtoMessage() {}
 
 func (x *RoomUse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[46]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2960,7 +2871,7 @@ func (x *RoomUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUse.ProtoReflect.Descriptor instead.
 func (*RoomUse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{46}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RoomUse) GetLimitBytes() int64 {
@@ -2999,7 +2910,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[47]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +2922,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[47]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +2935,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{47}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{45}
 }
 
 type ShutdownResponse struct {
@@ -3035,7 +2946,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[48]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +2958,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[48]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +2971,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{48}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{46}
 }
 
 var File_understudy_cachesync_v1_cachesync_proto protoreflect.FileDescriptor
@@ -3192,11 +3103,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12.\n" +
 	"\x05group\x18\x06 \x03(\v2\x18.understudy.mirror.v1.OpR\x05group\x123\n" +
 	"\x06packed\x18\a \x01(\v2\x1b.understudy.mirror.v1.GroupR\x06packed\x12\x1c\n" +
-	"\tpreloaded\x18\b \x01(\x04R\tpreloaded\"\x15\n" +
-	"\x13CommitSocketRequest\"H\n" +
-	"\x14CommitSocketResponse\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\tR\x06secret\"\x95\x01\n" +
+	"\tpreloaded\x18\b \x01(\x04R\tpreloaded\"\x95\x01\n" +
 	"\x0ePreloadRequest\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
 	"\x02op\x18\x02 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\x12\x12\n" +
@@ -3309,13 +3216,12 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x19COMMIT_RESULT_DONE_BEFORE\x10\x02\x12\x1d\n" +
 	"\x19COMMIT_RESULT_NOT_LEADING\x10\x03\x12\x19\n" +
 	"\x15COMMIT_RESULT_INVALID\x10\x04\x12\x19\n" +
-	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\xf7\x0f\n" +
+	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\x88\x0f\n" +
 	"\x10CacheSyncService\x12b\n" +
 	"\tConfigure\x12).understudy.cachesync.v1.ConfigureRequest\x1a*.understudy.cachesync.v1.ConfigureResponse\x12U\n" +
 	"\x04Lead\x12$.understudy.cachesync.v1.LeadRequest\x1a%.understudy.cachesync.v1.LeadResponse0\x01\x12Y\n" +
 	"\x06Follow\x12&.understudy.cachesync.v1.FollowRequest\x1a'.understudy.cachesync.v1.FollowResponse\x12]\n" +
-	"\x06Commit\x12&.understudy.cachesync.v1.CommitRequest\x1a'.understudy.cachesync.v1.CommitResponse(\x010\x01\x12m\n" +
-	"\fCommitSocket\x12,.understudy.cachesync.v1.CommitSocketRequest\x1a-.understudy.cachesync.v1.CommitSocketResponse0\x01\x12`\n" +
+	"\x06Commit\x12&.understudy.cachesync.v1.CommitRequest\x1a'.understudy.cachesync.v1.CommitResponse(\x010\x01\x12`\n" +
 	"\aPreload\x12'.understudy.cachesync.v1.PreloadRequest\x1a(.understudy.cachesync.v1.PreloadResponse(\x010\x01\x12X\n" +
 	"\x05Watch\x12%.understudy.cachesync.v1.WatchRequest\x1a&.understudy.cachesync.v1.WatchResponse0\x01\x12Y\n" +
 	"\x06Status\x12&.understudy.cachesync.v1.StatusRequest\x1a'.understudy.cachesync.v1.StatusResponse\x12^\n" +
@@ -3347,7 +3253,7 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
@@ -3385,119 +3291,115 @@ var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(*FollowRequest)(nil),             // 33: understudy.cachesync.v1.FollowRequest
 	(*FollowResponse)(nil),            // 34: understudy.cachesync.v1.FollowResponse
 	(*CommitRequest)(nil),             // 35: understudy.cachesync.v1.CommitRequest
-	(*CommitSocketRequest)(nil),       // 36: understudy.cachesync.v1.CommitSocketRequest
-	(*CommitSocketResponse)(nil),      // 37: understudy.cachesync.v1.CommitSocketResponse
-	(*PreloadRequest)(nil),            // 38: understudy.cachesync.v1.PreloadRequest
-	(*PreloadResponse)(nil),           // 39: understudy.cachesync.v1.PreloadResponse
-	(*CommitResponse)(nil),            // 40: understudy.cachesync.v1.CommitResponse
-	(*WatchRequest)(nil),              // 41: understudy.cachesync.v1.WatchRequest
-	(*MirrorState)(nil),               // 42: understudy.cachesync.v1.MirrorState
-	(*WatchResponse)(nil),             // 43: understudy.cachesync.v1.WatchResponse
-	(*StatusRequest)(nil),             // 44: understudy.cachesync.v1.StatusRequest
-	(*PeerStatus)(nil),                // 45: understudy.cachesync.v1.PeerStatus
-	(*StatusResponse)(nil),            // 46: understudy.cachesync.v1.StatusResponse
-	(*RoomUse)(nil),                   // 47: understudy.cachesync.v1.RoomUse
-	(*ShutdownRequest)(nil),           // 48: understudy.cachesync.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),          // 49: understudy.cachesync.v1.ShutdownResponse
-	nil,                               // 50: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	nil,                               // 51: understudy.cachesync.v1.Backlog.CountsEntry
-	nil,                               // 52: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
-	nil,                               // 53: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	nil,                               // 54: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	nil,                               // 55: understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
-	(*v1.Term)(nil),                   // 56: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 57: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 58: understudy.cluster.v1.Position
-	(*v11.SnapshotChunk)(nil),         // 59: understudy.mirror.v1.SnapshotChunk
-	(*v11.Op)(nil),                    // 60: understudy.mirror.v1.Op
-	(*v11.Group)(nil),                 // 61: understudy.mirror.v1.Group
+	(*PreloadRequest)(nil),            // 36: understudy.cachesync.v1.PreloadRequest
+	(*PreloadResponse)(nil),           // 37: understudy.cachesync.v1.PreloadResponse
+	(*CommitResponse)(nil),            // 38: understudy.cachesync.v1.CommitResponse
+	(*WatchRequest)(nil),              // 39: understudy.cachesync.v1.WatchRequest
+	(*MirrorState)(nil),               // 40: understudy.cachesync.v1.MirrorState
+	(*WatchResponse)(nil),             // 41: understudy.cachesync.v1.WatchResponse
+	(*StatusRequest)(nil),             // 42: understudy.cachesync.v1.StatusRequest
+	(*PeerStatus)(nil),                // 43: understudy.cachesync.v1.PeerStatus
+	(*StatusResponse)(nil),            // 44: understudy.cachesync.v1.StatusResponse
+	(*RoomUse)(nil),                   // 45: understudy.cachesync.v1.RoomUse
+	(*ShutdownRequest)(nil),           // 46: understudy.cachesync.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),          // 47: understudy.cachesync.v1.ShutdownResponse
+	nil,                               // 48: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	nil,                               // 49: understudy.cachesync.v1.Backlog.CountsEntry
+	nil,                               // 50: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	nil,                               // 51: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	nil,                               // 52: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	nil,                               // 53: understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
+	(*v1.Term)(nil),                   // 54: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 55: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 56: understudy.cluster.v1.Position
+	(*v11.SnapshotChunk)(nil),         // 57: understudy.mirror.v1.SnapshotChunk
+	(*v11.Op)(nil),                    // 58: understudy.mirror.v1.Op
+	(*v11.Group)(nil),                 // 59: understudy.mirror.v1.Group
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
-	50, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	56, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	57, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	58, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	56, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	48, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	54, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	55, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	56, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	54, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
 	9,  // 5: understudy.cachesync.v1.LeadResponse.backlog:type_name -> understudy.cachesync.v1.Backlog
-	51, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
-	57, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	49, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
+	55, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
 	14, // 8: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
 	14, // 9: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	58, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
-	59, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
+	56, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	57, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
 	19, // 12: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
-	42, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	57, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	58, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	40, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	55, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	56, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
 	20, // 16: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
 	20, // 17: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	56, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	56, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	56, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	60, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
-	60, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
-	61, // 23: understudy.cachesync.v1.CommitRequest.packed:type_name -> understudy.mirror.v1.Group
-	56, // 24: understudy.cachesync.v1.PreloadRequest.term:type_name -> understudy.cluster.v1.Term
-	60, // 25: understudy.cachesync.v1.PreloadRequest.op:type_name -> understudy.mirror.v1.Op
+	54, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	54, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	54, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	58, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	58, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
+	59, // 23: understudy.cachesync.v1.CommitRequest.packed:type_name -> understudy.mirror.v1.Group
+	54, // 24: understudy.cachesync.v1.PreloadRequest.term:type_name -> understudy.cluster.v1.Term
+	58, // 25: understudy.cachesync.v1.PreloadRequest.op:type_name -> understudy.mirror.v1.Op
 	0,  // 26: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
 	0,  // 27: understudy.cachesync.v1.CommitResponse.group_results:type_name -> understudy.cachesync.v1.CommitResult
-	52, // 28: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
-	58, // 29: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	56, // 30: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	56, // 31: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	42, // 32: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	58, // 33: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	42, // 34: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	45, // 35: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	53, // 36: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
-	54, // 37: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	55, // 38: understudy.cachesync.v1.StatusResponse.dedupe_use_percent:type_name -> understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
-	47, // 39: understudy.cachesync.v1.StatusResponse.room:type_name -> understudy.cachesync.v1.RoomUse
-	56, // 40: understudy.cachesync.v1.StatusResponse.outranked:type_name -> understudy.cluster.v1.Term
+	50, // 28: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	56, // 29: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	54, // 30: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	54, // 31: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	40, // 32: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	56, // 33: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	40, // 34: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	43, // 35: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	51, // 36: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	52, // 37: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	53, // 38: understudy.cachesync.v1.StatusResponse.dedupe_use_percent:type_name -> understudy.cachesync.v1.StatusResponse.DedupeUsePercentEntry
+	45, // 39: understudy.cachesync.v1.StatusResponse.room:type_name -> understudy.cachesync.v1.RoomUse
+	54, // 40: understudy.cachesync.v1.StatusResponse.outranked:type_name -> understudy.cluster.v1.Term
 	1,  // 41: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
 	7,  // 42: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
 	33, // 43: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
 	35, // 44: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	36, // 45: understudy.cachesync.v1.CacheSyncService.CommitSocket:input_type -> understudy.cachesync.v1.CommitSocketRequest
-	38, // 46: understudy.cachesync.v1.CacheSyncService.Preload:input_type -> understudy.cachesync.v1.PreloadRequest
-	41, // 47: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	44, // 48: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
-	10, // 49: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
-	12, // 50: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
-	17, // 51: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
-	15, // 52: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
-	21, // 53: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	23, // 54: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
-	25, // 55: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	27, // 56: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	29, // 57: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	31, // 58: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	3,  // 59: understudy.cachesync.v1.CacheSyncService.UseFormat:input_type -> understudy.cachesync.v1.UseFormatRequest
-	5,  // 60: understudy.cachesync.v1.CacheSyncService.Bar:input_type -> understudy.cachesync.v1.BarRequest
-	48, // 61: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 62: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	8,  // 63: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	34, // 64: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	40, // 65: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	37, // 66: understudy.cachesync.v1.CacheSyncService.CommitSocket:output_type -> understudy.cachesync.v1.CommitSocketResponse
-	39, // 67: understudy.cachesync.v1.CacheSyncService.Preload:output_type -> understudy.cachesync.v1.PreloadResponse
-	43, // 68: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	46, // 69: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	11, // 70: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	13, // 71: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	18, // 72: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	16, // 73: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
-	22, // 74: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	24, // 75: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
-	26, // 76: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	28, // 77: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	30, // 78: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	32, // 79: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	4,  // 80: understudy.cachesync.v1.CacheSyncService.UseFormat:output_type -> understudy.cachesync.v1.UseFormatResponse
-	6,  // 81: understudy.cachesync.v1.CacheSyncService.Bar:output_type -> understudy.cachesync.v1.BarResponse
-	49, // 82: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	62, // [62:83] is the sub-list for method output_type
-	41, // [41:62] is the sub-list for method input_type
+	36, // 45: understudy.cachesync.v1.CacheSyncService.Preload:input_type -> understudy.cachesync.v1.PreloadRequest
+	39, // 46: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	42, // 47: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	10, // 48: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
+	12, // 49: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
+	17, // 50: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
+	15, // 51: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
+	21, // 52: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
+	23, // 53: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	25, // 54: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	27, // 55: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	29, // 56: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	31, // 57: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	3,  // 58: understudy.cachesync.v1.CacheSyncService.UseFormat:input_type -> understudy.cachesync.v1.UseFormatRequest
+	5,  // 59: understudy.cachesync.v1.CacheSyncService.Bar:input_type -> understudy.cachesync.v1.BarRequest
+	46, // 60: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 61: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	8,  // 62: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	34, // 63: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	38, // 64: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	37, // 65: understudy.cachesync.v1.CacheSyncService.Preload:output_type -> understudy.cachesync.v1.PreloadResponse
+	41, // 66: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	44, // 67: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	11, // 68: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	13, // 69: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	18, // 70: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	16, // 71: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
+	22, // 72: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	24, // 73: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	26, // 74: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	28, // 75: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	30, // 76: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	32, // 77: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	4,  // 78: understudy.cachesync.v1.CacheSyncService.UseFormat:output_type -> understudy.cachesync.v1.UseFormatResponse
+	6,  // 79: understudy.cachesync.v1.CacheSyncService.Bar:output_type -> understudy.cachesync.v1.BarResponse
+	47, // 80: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	61, // [61:81] is the sub-list for method output_type
+	41, // [41:61] is the sub-list for method input_type
 	41, // [41:41] is the sub-list for extension type_name
 	41, // [41:41] is the sub-list for extension extendee
 	0,  // [0:41] is the sub-list for field type_name
@@ -3508,14 +3410,14 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 	if File_understudy_cachesync_v1_cachesync_proto != nil {
 		return
 	}
-	file_understudy_cachesync_v1_cachesync_proto_msgTypes[45].OneofWrappers = []any{}
+	file_understudy_cachesync_v1_cachesync_proto_msgTypes[43].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   55,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

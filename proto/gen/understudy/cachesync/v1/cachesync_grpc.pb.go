@@ -25,7 +25,6 @@ const (
 	CacheSyncService_Lead_FullMethodName              = "/understudy.cachesync.v1.CacheSyncService/Lead"
 	CacheSyncService_Follow_FullMethodName            = "/understudy.cachesync.v1.CacheSyncService/Follow"
 	CacheSyncService_Commit_FullMethodName            = "/understudy.cachesync.v1.CacheSyncService/Commit"
-	CacheSyncService_CommitSocket_FullMethodName      = "/understudy.cachesync.v1.CacheSyncService/CommitSocket"
 	CacheSyncService_Preload_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Preload"
 	CacheSyncService_Watch_FullMethodName             = "/understudy.cachesync.v1.CacheSyncService/Watch"
 	CacheSyncService_Status_FullMethodName            = "/understudy.cachesync.v1.CacheSyncService/Status"
@@ -60,10 +59,6 @@ type CacheSyncServiceClient interface {
 	// Commit carries changes in order. Each is answered once, when it is committed or refused; a change
 	// that asks for no answer gets one only if it is refused.
 	Commit(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CommitRequest, CommitResponse], error)
-	// CommitSocket is Commit over a Unix socket, which takes less time for a single change. The first response names the socket. The host
-	// connects and writes the secret, and the second response confirms that. The socket then carries the messages of Commit, each after its
-	// length as a varint, until the call ends. It is optional: after any failure the host calls Commit.
-	CommitSocket(ctx context.Context, in *CommitSocketRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CommitSocketResponse], error)
 	// Preload carries a large payload before its change, so that it does not delay other commits. The plugin answers once, and keeps the
 	// payload until the host ends the call. It is optional: after any failure the change carries its payload.
 	Preload(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PreloadRequest, PreloadResponse], error)
@@ -159,28 +154,9 @@ func (c *cacheSyncServiceClient) Commit(ctx context.Context, opts ...grpc.CallOp
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CacheSyncService_CommitClient = grpc.BidiStreamingClient[CommitRequest, CommitResponse]
 
-func (c *cacheSyncServiceClient) CommitSocket(ctx context.Context, in *CommitSocketRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CommitSocketResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[2], CacheSyncService_CommitSocket_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[CommitSocketRequest, CommitSocketResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type CacheSyncService_CommitSocketClient = grpc.ServerStreamingClient[CommitSocketResponse]
-
 func (c *cacheSyncServiceClient) Preload(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PreloadRequest, PreloadResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[3], CacheSyncService_Preload_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[2], CacheSyncService_Preload_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +169,7 @@ type CacheSyncService_PreloadClient = grpc.BidiStreamingClient[PreloadRequest, P
 
 func (c *cacheSyncServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[4], CacheSyncService_Watch_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[3], CacheSyncService_Watch_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +198,7 @@ func (c *cacheSyncServiceClient) Status(ctx context.Context, in *StatusRequest, 
 
 func (c *cacheSyncServiceClient) Adopted(ctx context.Context, in *AdoptedRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AdoptedResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[5], CacheSyncService_Adopted_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[4], CacheSyncService_Adopted_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +217,7 @@ type CacheSyncService_AdoptedClient = grpc.ServerStreamingClient[AdoptedResponse
 
 func (c *cacheSyncServiceClient) FinishedElsewhere(ctx context.Context, in *FinishedElsewhereRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FinishedElsewhereResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[6], CacheSyncService_FinishedElsewhere_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[5], CacheSyncService_FinishedElsewhere_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -260,7 +236,7 @@ type CacheSyncService_FinishedElsewhereClient = grpc.ServerStreamingClient[Finis
 
 func (c *cacheSyncServiceClient) Entries(ctx context.Context, in *EntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EntriesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[7], CacheSyncService_Entries_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[6], CacheSyncService_Entries_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -279,7 +255,7 @@ type CacheSyncService_EntriesClient = grpc.ServerStreamingClient[EntriesResponse
 
 func (c *cacheSyncServiceClient) Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SnapshotResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[8], CacheSyncService_Snapshot_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[7], CacheSyncService_Snapshot_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -338,7 +314,7 @@ func (c *cacheSyncServiceClient) Ask(ctx context.Context, in *AskRequest, opts .
 
 func (c *cacheSyncServiceClient) Questions(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[QuestionsRequest, QuestionsResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[9], CacheSyncService_Questions_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[8], CacheSyncService_Questions_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -405,10 +381,6 @@ type CacheSyncServiceServer interface {
 	// Commit carries changes in order. Each is answered once, when it is committed or refused; a change
 	// that asks for no answer gets one only if it is refused.
 	Commit(grpc.BidiStreamingServer[CommitRequest, CommitResponse]) error
-	// CommitSocket is Commit over a Unix socket, which takes less time for a single change. The first response names the socket. The host
-	// connects and writes the secret, and the second response confirms that. The socket then carries the messages of Commit, each after its
-	// length as a varint, until the call ends. It is optional: after any failure the host calls Commit.
-	CommitSocket(*CommitSocketRequest, grpc.ServerStreamingServer[CommitSocketResponse]) error
 	// Preload carries a large payload before its change, so that it does not delay other commits. The plugin answers once, and keeps the
 	// payload until the host ends the call. It is optional: after any failure the change carries its payload.
 	Preload(grpc.BidiStreamingServer[PreloadRequest, PreloadResponse]) error
@@ -463,9 +435,6 @@ func (UnimplementedCacheSyncServiceServer) Follow(context.Context, *FollowReques
 }
 func (UnimplementedCacheSyncServiceServer) Commit(grpc.BidiStreamingServer[CommitRequest, CommitResponse]) error {
 	return status.Error(codes.Unimplemented, "method Commit not implemented")
-}
-func (UnimplementedCacheSyncServiceServer) CommitSocket(*CommitSocketRequest, grpc.ServerStreamingServer[CommitSocketResponse]) error {
-	return status.Error(codes.Unimplemented, "method CommitSocket not implemented")
 }
 func (UnimplementedCacheSyncServiceServer) Preload(grpc.BidiStreamingServer[PreloadRequest, PreloadResponse]) error {
 	return status.Error(codes.Unimplemented, "method Preload not implemented")
@@ -589,17 +558,6 @@ func _CacheSyncService_Commit_Handler(srv interface{}, stream grpc.ServerStream)
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CacheSyncService_CommitServer = grpc.BidiStreamingServer[CommitRequest, CommitResponse]
-
-func _CacheSyncService_CommitSocket_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(CommitSocketRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(CacheSyncServiceServer).CommitSocket(m, &grpc.GenericServerStream[CommitSocketRequest, CommitSocketResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type CacheSyncService_CommitSocketServer = grpc.ServerStreamingServer[CommitSocketResponse]
 
 func _CacheSyncService_Preload_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(CacheSyncServiceServer).Preload(&grpc.GenericServerStream[PreloadRequest, PreloadResponse]{ServerStream: stream})
@@ -895,11 +853,6 @@ var CacheSyncService_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _CacheSyncService_Commit_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
-		},
-		{
-			StreamName:    "CommitSocket",
-			Handler:       _CacheSyncService_CommitSocket_Handler,
-			ServerStreams: true,
 		},
 		{
 			StreamName:    "Preload",
