@@ -82,7 +82,7 @@ figures-jobs: dist ## on an idle machine with node, jq, xsltproc, xmllint and gp
 	go run ./test/e2e/figures -only jobs dist/figures.txt docs/reference/performance.md
 
 .PHONY: figures-installation
-figures-installation: dist ## on an idle machine with PostgreSQL and sshd: only the table of WORKFLOWS=300 workflows, beside the latest release
+figures-installation: dist ## on an idle machine with PostgreSQL and sshd: only the table of WORKFLOWS=300 workflows
 	@$(begin-figures)
 	$(measure-installation)
 	go run ./test/e2e/figures -only installation dist/figures.txt docs/reference/performance.md

@@ -29,7 +29,7 @@ var (
 )
 
 const (
-	// patience bounds each wait. Release 0.7.0 takes minutes to deploy one of 300 workflows.
+	// patience bounds each wait.
 	patience = 15 * time.Minute
 	// idleTime is how long the processor time of an idle cluster is measured.
 	idleTime = 15 * time.Second
@@ -37,21 +37,12 @@ const (
 	votesAfter = 6 * time.Second
 )
 
-// BenchmarkInstallation compares one workflow with many, in the working tree and in the latest release. Run it with -benchtime=1x.
+// BenchmarkInstallation compares one workflow with many. Run it with -benchtime=1x.
 func BenchmarkInstallation(b *testing.B) {
 	testserver.Connectors(b)
-	release := released.Latest(b)
-	fmt.Println("release:", release.Name)
-	for _, version := range []struct {
-		name     string
-		binaries cluster.Binaries
-	}{
-		{"tree", workingTree(b)},
-		{"release", release.Binaries},
-	} {
-		b.Run(version.name+"/one", func(b *testing.B) { newInstallation(b, version.binaries, 1).measure() })
-		b.Run(version.name+"/many", func(b *testing.B) { newInstallation(b, version.binaries, *workflows).measure() })
-	}
+	binaries := workingTree(b)
+	b.Run("one", func(b *testing.B) { newInstallation(b, binaries, 1).measure() })
+	b.Run("many", func(b *testing.B) { newInstallation(b, binaries, *workflows).measure() })
 }
 
 func workingTree(b *testing.B) cluster.Binaries {
@@ -94,8 +85,7 @@ func newInstallation(b *testing.B, binaries cluster.Binaries, count int) *instal
 	}
 	var err error
 	in.cluster, err = cluster.New(cluster.Options{Dir: b.TempDir(), Binaries: binaries, Adapter: in.work.adapter(1), Properties: map[string]string{
-		"cluster.compatibility": "0.8", // with it, release 0.8.0 behaves as the working tree does
-		"adapter.deploy":        "true", "failover.fitness": "true", "failover.machine.timeout": "250ms",
+		"adapter.deploy": "true", "failover.fitness": "true", "failover.machine.timeout": "250ms",
 		"failover.socket.mode": "tcp", "failover.tcp.peers": "127.0.0.1:" + strings.Join(in.ports, ";127.0.0.1:"), "failover.port": "", "cachesync.port": "",
 		"management.listen": "127.0.0.1:0", "metrics.listen": "127.0.0.1:0",
 	}}.Recommended())
