@@ -32,13 +32,16 @@ func (m resultCounter) Commit(ctx context.Context, ops []cluster.Op) ports.Commi
 	return m.confirming.Commit(ctx, ops)
 }
 
-// clocks builds the service clock, which is declared pure and reads the time.
+// clocks builds two services that are declared pure: clock reads the time, and token a file.
 type clocks struct{ tables }
 
 func (f clocks) Inspect(spec ports.Spec) ports.Inspection {
 	found := f.tables.Inspect(spec)
-	if spec.ID == "clock" {
+	switch spec.ID {
+	case "clock":
 		f.pure, found.Logic = true, "root.sent = now()"
+	case "token":
+		f.pure, found.ReadsLiveData = true, true
 	}
 	return found
 }
@@ -95,6 +98,7 @@ func TestServicesRunInTheirTurn(t *testing.T) {
 		"before a slow receiver":       {"mapping", 30 * time.Millisecond},
 		"if they look something up":    {"lookup", 0},
 		"if they depend on their time": {"clock", 0},
+		"if they read a file again":    {"token", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {

@@ -151,7 +151,7 @@ func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
 		Transforms: found.SelfContained && !dependsOnTurn.MatchString(settings+found.Logic),
 		Affects:    !found.SelfContained, LooksUp: found.LooksUp, Varies: found.SelfContained && ports.MayVary.MatchString(settings+found.Logic),
 		LabelsParts: found.SelfContained && !found.PerPart && !readsBatch.MatchString(settings+found.Logic),
-		Conduct:     found.Conduct, QueriesClock: !found.Conduct.Steady && mentionsJQ.MatchString(settings),
+		Conduct:     found.Conduct, QueriesClock: !found.Conduct.Steady && mentionsJQ.MatchString(settings), ReadsLiveData: found.ReadsLiveData,
 	}
 }
 

@@ -226,8 +226,11 @@ func (a *analyzer) varies(s *steptree.Step) bool {
 		return query != nil && nowOfJQ.MatchString(query.Value)
 	case len(s.Services) > 0, slices.Contains(mappingTypes, s.Type):
 		return guard.Varies(s.Node, a.runtime.Files())
+	case !a.isSelfContained(s):
+		return false
 	}
-	return a.isSelfContained(s) && ports.MayVary.MatchString(a.files.logic(s.Node, true))
+	logic, _ := a.files.logic(s.Node, true)
+	return ports.MayVary.MatchString(logic)
 }
 
 func splits(s *steptree.Step) bool {

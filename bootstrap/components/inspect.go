@@ -33,7 +33,9 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	}
 	for _, configuration := range configurations {
 		if spec.Kind == profiler.KindService {
-			found.Logic += f.analyzer.files.logic(configuration, found.SelfContained)
+			logic, readsLiveData := f.analyzer.files.logic(configuration, found.SelfContained)
+			found.Logic += logic
+			found.ReadsLiveData = found.ReadsLiveData || readsLiveData
 		}
 		readers := []*yaml.Node{configuration}
 		if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message

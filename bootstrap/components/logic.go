@@ -3,6 +3,7 @@ package components
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,12 +14,15 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 )
 
-// logic returns the ports.Inspection.Logic of a configuration.
-func (f *fileDigests) logic(node *yaml.Node, selfContained bool) string {
+// liveData matches a call of file with anything but one fixed name, and a Date of JavaScript.
+var liveData = regexp.MustCompile(`\bfile(_rel)?\(\s*([^\s"]|"[^"]*"\s*[^\s)])|\bDate\s*\(|\bnew Date\b`)
+
+// logic returns Logic and ReadsLiveData of ports.Inspection for a configuration.
+func (f *fileDigests) logic(node *yaml.Node, selfContained bool) (text string, readsLiveData bool) {
 	l := logicReader{dir: f.dir, selfContained: selfContained, files: fileNames(node), seen: map[string]bool{}}
 	l.addNode(adapterfile.Identifying(node))
 	slices.Sort(l.texts) // the order of options means nothing
-	return strings.Join(l.texts, "\x00")
+	return strings.Join(l.texts, "\x00"), l.readsLiveData
 }
 
 // logicReader collects the values of a configuration and the contents of its files.
@@ -28,6 +32,8 @@ type logicReader struct {
 	// files are the names of files in the configuration, and seen the paths that have been read.
 	files, texts []string
 	seen         map[string]bool
+	// readsLiveData is set once a text has matched liveData.
+	readsLiveData bool
 }
 
 func (l *logicReader) addNode(node *yaml.Node) {
@@ -48,6 +54,10 @@ func (l *logicReader) addNode(node *yaml.Node) {
 }
 
 func (l *logicReader) addText(dir, text string) {
+	mayMatch := strings.Contains(text, "file") || strings.Contains(text, "Date") // the search is slow
+	if mayMatch && liveData.MatchString(text) {
+		l.readsLiveData = true
+	}
 	if mappedIn(text) == nil {
 		l.texts = append(l.texts, text)
 		return

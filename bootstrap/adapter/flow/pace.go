@@ -111,7 +111,7 @@ func (p *Policy) obstacle() string {
 // mayServeEarly reports whether it makes no difference when a message passes the services. Their results must depend on the message alone,
 // and a deployment must return it to its source, so that it passes the new services.
 func (p *Policy) mayServeEarly() bool {
-	dependsOnTime := func(s Service) bool { return s.needsTurn() || s.mayDiffer() }
+	dependsOnTime := func(s Service) bool { return s.needsTurn() || s.mayDiffer() || s.ReadsLiveData }
 	returnsToSource := !p.Source.Transient && !p.Source.EarlyAck
 	return returnsToSource && !p.Hooked && !slices.ContainsFunc(p.Services, dependsOnTime)
 }

@@ -67,6 +67,8 @@ type Service struct {
 	Varies bool
 	// QueriesClock is set if it is not Steady and contains jq, whose now that search misses.
 	QueriesClock bool
+	// ReadsLiveData is set if it may read a file for each message, or the date in a script. Varies does not cover those.
+	ReadsLiveData bool
 	// LabelsParts is set if the service may split a part, and the metadata that it sets depends on nothing but that part.
 	LabelsParts bool
 	ports.Conduct

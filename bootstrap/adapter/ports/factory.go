@@ -168,6 +168,8 @@ type Inspection struct {
 	// Logic is the text that determines what a service makes of a message, including its files, resources and variables. It has no paths,
 	// which differ between nodes. Of a service that uses a server it has only the imported mappings: addresses and passwords may change.
 	Logic string
+	// ReadsLiveData is set for a self-contained service that may read a file for each message, or the date in a script.
+	ReadsLiveData bool
 }
 
 // Weaver selects the agents' hooks for a component, at construction and after Changes; a nil result means that no agent wants the hook. path is
