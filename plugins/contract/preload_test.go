@@ -130,7 +130,9 @@ func (m *stalledMirror) Preload(context.Context, contract.Term, contract.Op) (re
 func TestPreloadsAreBoundedUntilTheirChangesAreSettled(t *testing.T) {
 	unsettled := make(chan func(contract.CommitResult, error), 3)
 	m := &stalledMirror{scriptedMirror: &scriptedMirror{
-		onCommit: func(_ contract.Term, _ contract.Op, _ bool, settle func(contract.CommitResult, error)) { unsettled <- settle },
+		onCommit: func(_ contract.Term, _ contract.Op, _ bool, settle func(contract.CommitResult, error)) {
+			unsettled <- settle
+		},
 	}}
 	client, large := serveLarge(t, m), op("large")
 	large.Payload = make([]byte, contract.MaxPayload/2+1)
