@@ -188,7 +188,7 @@ func (s *outlet) deploy(t *testing.T) {
 	s.command(t, "reload", "--all")
 }
 
-// correct edits and retries the failed messages.
+// correct edits and retries the failed messages. The services have accepted them, so only the producer gets the edit.
 func (s *outlet) correct(t *testing.T) error {
 	t.Helper()
 	master := settled(t, s.Cluster)
@@ -199,7 +199,7 @@ func (s *outlet) correct(t *testing.T) error {
 		}
 	}
 	if err == nil && len(files) > 0 {
-		_, err = master.Command(t.Context(), "failed", "retry", "--all")
+		_, err = master.Command(t.Context(), "failed", "retry", "--all", "--rest")
 	}
 	return err
 }
