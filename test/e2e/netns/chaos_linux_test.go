@@ -299,14 +299,15 @@ func (c *chaos) finish() {
 // which messages are missing says more.
 func (c *chaos) drain() bool {
 	c.t.Helper()
-	ctx, fewest := c.within(), math.MaxInt
+	ctx, fewestFiles, fewestEntries := c.within(), math.MaxInt, math.MaxInt
 	for {
 		err := c.rest()
 		if err == nil {
 			return true
 		}
-		if waiting := c.waitingFiles(); waiting < fewest { // A slow machine gets more time for as long as it makes progress.
-			ctx, fewest = c.within(), waiting
+		// A slow machine gets more time for as long as it makes progress. Reading a file may enlarge the mirror.
+		if files, entries := c.waitingFiles(), c.mirrorEntries(); files < fewestFiles || entries < fewestEntries {
+			ctx, fewestFiles, fewestEntries = c.within(), min(files, fewestFiles), entries
 		}
 		select {
 		case <-ctx.Done():
@@ -337,6 +338,14 @@ func (c *chaos) waitingFiles() (total int) {
 		total += waiting
 	}
 	return total
+}
+
+// mirrorEntries returns the size of the largest mirror.
+func (c *chaos) mirrorEntries() (most int) {
+	for _, node := range c.Nodes {
+		most = max(most, int(c.gates.status(node.ID).GetMirror().GetEntries()))
+	}
+	return most
 }
 
 func (c *chaos) rest() error {
