@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -35,7 +34,6 @@ type Datagrams interface {
 // Replica is the standby that a Hub serves; a *cachesync.Replicator is one.
 type Replica interface {
 	Accept(hello cachesync.Hello) (*cachesync.Session, error)
-	AcceptPreload(header cachesync.PreloadHeader, body io.Reader) (release func(), err error)
 	Offer(hello cachesync.Hello, beyond *ledger.Log) (*ledger.Snapshot, error)
 	// Word returns this node's status report, and whether to request the reports of its peers.
 	Word() (setReport cachesync.Word, ask bool)

@@ -2,7 +2,9 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/internal/cluster/logentry"
@@ -10,7 +12,15 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-var _ cachesync.PreloadPeers = (*Hub)(nil)
+// preloadReplica is a Replica that can take a payload before its commit.
+type preloadReplica interface {
+	AcceptPreload(header cachesync.PreloadHeader, body io.Reader) (release func(), err error)
+}
+
+var (
+	_ cachesync.PreloadPeers = (*Hub)(nil)
+	_ preloadReplica         = (*cachesync.Replicator)(nil)
+)
 
 // SendPreload implements cachesync.PreloadPeers. Each payload has a dedicated line, on which its bytes follow the header unframed.
 func (h *Hub) SendPreload(ctx context.Context, peer string, header cachesync.PreloadHeader, body ...[]byte) error {
@@ -45,7 +55,11 @@ func (s *service) holdPreload(call *lineServe, preload *mirrorv1.Preload) error 
 		s.hub.peers.drop(dropCluster)
 		return fmt.Errorf("a preload of cluster %q", preload.GetCluster())
 	}
-	release, err := s.replica.AcceptPreload(cachesync.PreloadHeader{
+	replica, takes := s.replica.(preloadReplica)
+	if !takes {
+		return errors.New("a preload for a replica that takes none")
+	}
+	release, err := replica.AcceptPreload(cachesync.PreloadHeader{
 		ID: preload.GetId(), Term: clusterproto.ToTerm(preload.GetTerm()), MessageID: preload.GetMessageId(), Size: preload.GetSize(),
 		Excerpt: logentry.Excerpt{
 			At: preload.GetExcerptAt(), From: preload.GetExcerptFrom(), Length: preload.GetExcerptLength(), Checksum: preload.GetExcerptChecksum(),

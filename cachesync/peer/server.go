@@ -65,9 +65,10 @@ func (s *service) replicate(call *lineServe) error {
 		return s.refuse(call, err)
 	}
 	defer session.Close()
+	_, takesPreloads := s.replica.(preloadReplica)
 	err = call.Send(&mirrorv1.ReplicateResponse{Body: &mirrorv1.ReplicateResponse_Hello{Hello: &mirrorv1.HelloReply{
 		NodeId: s.hub.config.NodeID, Position: session.Answer().Position.Proto(), InSyncSet: translate.FromRecord(session.Answer().Record),
-		Tail: tailToProto(session.Answer().Tail), TakesTail: true, TakesGroups: true, TakesPreloads: true,
+		Tail: tailToProto(session.Answer().Tail), TakesTail: true, TakesGroups: true, TakesPreloads: takesPreloads,
 		Summary: translate.FromSummary(session.Answer().Summary),
 	}}})
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"testing"
 	"time"
@@ -25,10 +24,6 @@ type speaker struct {
 }
 
 func (s *speaker) Accept(cachesync.Hello) (*cachesync.Session, error) { return nil, errors.New("no") }
-
-func (s *speaker) AcceptPreload(cachesync.PreloadHeader, io.Reader) (func(), error) {
-	return nil, errors.New("no")
-}
 
 func (s *speaker) Offer(cachesync.Hello, *ledger.Log) (*ledger.Snapshot, error) {
 	return nil, errors.New("no")
