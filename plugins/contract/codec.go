@@ -11,19 +11,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
-	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
 const (
-	// largePayload is the size from which the payload of a change or an entry is not copied for encoding or decoding.
+	// largePayload is the size from which the payload of a change is not copied for encoding or decoding.
 	largePayload = 1 << 20
-	// These are the numbers of CommitRequest.op, of LeadResponse.entries, and of the payload in both Op and Entry.
-	fieldOp, fieldEntries, fieldPayload protowire.Number = 3, 1, 5
+	// These are the numbers of CommitRequest.op and Op.payload.
+	fieldOp, fieldPayload protowire.Number = 3, 5
 )
 
 // commitCodec is gRPC's codec for Protocol Buffers, with fewer copies of a large change. It sends the payload first, as a field op that
 // has nothing else. Every decoder merges that with the field op that follows, so only one end of a connection needs this codec.
-// A large entry of a takeover has its payload first too.
 type commitCodec struct{ encoding.CodecV2 }
 
 // commitCodecOptions returns what makes a server and a call use it, unless the program has registered a codec of the older kind.
@@ -35,75 +33,31 @@ func commitCodecOptions() (grpc.ServerOption, grpc.CallOption) {
 	return grpc.ForceServerCodecV2(commitCodec{usual}), grpc.ForceCodecV2(commitCodec{usual})
 }
 
-// Marshal returns buffers that refer to a large payload. It takes that out of the message.
+// Marshal returns buffers that refer to a large payload. It takes that out of the request.
 func (c commitCodec) Marshal(v any) (mem.BufferSlice, error) {
-	switch m := v.(type) {
-	case *cachesyncv1.CommitRequest:
-		if payload := m.GetOp().GetPayload(); len(payload) >= largePayload {
-			m.Op.Payload = nil
-			return c.marshalAfter(payloadField(fieldOp, payload, nil), m)
-		}
-	case *cachesyncv1.LeadResponse:
-		if len(m.GetEntries()) > 0 && len(m.Entries[0].GetPayload()) >= largePayload {
-			entry, payload := m.Entries[0], m.Entries[0].Payload
-			m.Entries, entry.Payload = m.Entries[1:], nil
-			others, err := proto.Marshal(entry)
-			if err != nil {
-				return nil, err
-			}
-			return c.marshalAfter(payloadField(fieldEntries, payload, others), m)
-		}
+	request, _ := v.(*cachesyncv1.CommitRequest)
+	payload := request.GetOp().GetPayload()
+	if len(payload) < largePayload {
+		return c.CodecV2.Marshal(v)
 	}
-	return c.CodecV2.Marshal(v)
-}
-
-// payloadField encodes a field whose message has a payload, and then other fields.
-func payloadField(number protowire.Number, payload, others []byte) mem.BufferSlice {
-	head := protowire.AppendTag(nil, number, protowire.BytesType)
-	head = protowire.AppendVarint(head, uint64(protowire.SizeTag(fieldPayload)+protowire.SizeBytes(len(payload))+len(others)))
-	head = protowire.AppendVarint(protowire.AppendTag(head, fieldPayload, protowire.BytesType), uint64(len(payload)))
-	return mem.BufferSlice{mem.SliceBuffer(head), mem.SliceBuffer(payload), mem.SliceBuffer(others)}
-}
-
-func (c commitCodec) marshalAfter(first mem.BufferSlice, v any) (mem.BufferSlice, error) {
-	rest, err := c.CodecV2.Marshal(v)
+	request.Op.Payload = nil
+	rest, err := c.CodecV2.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
-	return append(first, rest...), nil
+	head := protowire.AppendTag(nil, fieldOp, protowire.BytesType)
+	head = protowire.AppendVarint(head, uint64(protowire.SizeTag(fieldPayload)+protowire.SizeBytes(len(payload))))
+	head = protowire.AppendVarint(protowire.AppendTag(head, fieldPayload, protowire.BytesType), uint64(len(payload)))
+	return append(mem.BufferSlice{mem.SliceBuffer(head), mem.SliceBuffer(payload)}, rest...), nil
 }
 
 // Unmarshal copies a large payload once.
 func (c commitCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	if data.Len() >= largePayload {
-		switch m := v.(type) {
-		case *cachesyncv1.CommitRequest:
-			return unmarshalLargeChange(data.Materialize(), m)
-		case *cachesyncv1.LeadResponse:
-			return unmarshalLargeEntry(data.Materialize(), m)
-		}
+	request, is := v.(*cachesyncv1.CommitRequest)
+	if !is || data.Len() < largePayload {
+		return c.CodecV2.Unmarshal(data, v)
 	}
-	return c.CodecV2.Unmarshal(data, v)
-}
-
-// unmarshalLargeEntry keeps whole as the memory of the first entry's payload.
-func unmarshalLargeEntry(whole []byte, response *cachesyncv1.LeadResponse) error {
-	first, rest, _ := cutField(whole, fieldEntries)
-	payload, others, found := cutField(first, fieldPayload)
-	entry := &mirrorv1.Entry{}
-	if !found || proto.Unmarshal(others, entry) != nil || entry.GetPayload() != nil { // another encoder has made it
-		return proto.Unmarshal(whole, response)
-	}
-	if err := proto.Unmarshal(rest, response); err != nil {
-		return err
-	}
-	entry.Payload = slices.Clip(payload)
-	response.Entries = slices.Insert(response.Entries, 0, entry)
-	return nil
-}
-
-// unmarshalLargeChange keeps whole as the memory of the payload.
-func unmarshalLargeChange(whole []byte, request *cachesyncv1.CommitRequest) error {
+	whole := data.Materialize()
 	op, rest, _ := cutField(whole, fieldOp)
 	payload, others, found := cutField(op, fieldPayload)
 	if !found || len(others) > 0 {

@@ -17,64 +17,45 @@ func changeWith(payload []byte) *cachesyncv1.CommitRequest {
 	return &cachesyncv1.CommitRequest{Sequence: 7, More: true, Op: &mirrorv1.Op{MessageId: "m", Payload: payload, HasPayload: true, Receipt: "r"}}
 }
 
-// withPayload has the messages whose large payloads the codec does not copy.
-var withPayload = map[string]func(payload []byte) proto.Message{
-	"change": func(payload []byte) proto.Message { return changeWith(payload) },
-	"takeover": func(payload []byte) proto.Message {
-		entries := []*mirrorv1.Entry{{MessageId: "m", Payload: payload, Receipt: "r"}, {MessageId: "n", Payload: []byte("small")}}
-		return &cachesyncv1.LeadResponse{Entries: entries, TakenFrom: "b"}
-	},
-}
-
 // The other end may be a host or a plugin of the previous release, with the usual codec.
-func TestLargePayloadWithEitherCodec(t *testing.T) {
-	for name, with := range withPayload {
-		t.Run(name, func(t *testing.T) {
-			for _, size := range []int{10, 1<<20 - 1, 1 << 20} {
-				expectEitherCodecReads(t, with, bytes.Repeat([]byte{'x'}, size))
+func TestLargeChangeWithEitherCodec(t *testing.T) {
+	codec := contract.CommitCodec()
+	for _, size := range []int{10, 1<<20 - 1, 1 << 20} {
+		payload := bytes.Repeat([]byte{'x'}, size)
+		ours, err := codec.Marshal(changeWith(payload))
+		if err != nil {
+			t.Fatal(err)
+		}
+		usual, err := proto.Marshal(changeWith(payload))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, encoded := range [][]byte{ours.Materialize(), usual} {
+			byUs, byThem := &cachesyncv1.CommitRequest{}, &cachesyncv1.CommitRequest{}
+			if err := codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(encoded)}, byUs); err != nil || !proto.Equal(byUs, changeWith(payload)) {
+				t.Errorf("%d bytes: our codec reads another change: %v", size, err)
 			}
-		})
-	}
-}
-
-func expectEitherCodecReads(t *testing.T, with func([]byte) proto.Message, payload []byte) {
-	t.Helper()
-	codec, want := contract.CommitCodec(), with(payload)
-	ours, err := codec.Marshal(with(payload))
-	if err != nil {
-		t.Fatal(err)
-	}
-	usual, err := proto.Marshal(want)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, encoded := range [][]byte{ours.Materialize(), usual} {
-		byUs, byThem := with(nil), with(nil)
-		if err := codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(encoded)}, byUs); err != nil || !proto.Equal(byUs, want) {
-			t.Errorf("%d bytes: our codec reads another message: %v", len(payload), err)
-		}
-		if err := proto.Unmarshal(encoded, byThem); err != nil || !proto.Equal(byThem, want) {
-			t.Errorf("%d bytes: the usual codec reads another message: %v", len(payload), err)
-		}
-		if codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(encoded[:len(encoded)-1])}, byUs) == nil {
-			t.Errorf("%d bytes: a truncated message is accepted", len(payload))
+			if err := proto.Unmarshal(encoded, byThem); err != nil || !proto.Equal(byThem, changeWith(payload)) {
+				t.Errorf("%d bytes: the usual codec reads another change: %v", size, err)
+			}
+			if codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(encoded[:len(encoded)-1])}, byUs) == nil {
+				t.Errorf("%d bytes: a truncated change is accepted", size)
+			}
 		}
 	}
 }
 
-func TestLargePayloadIsCopiedOnce(t *testing.T) {
+func TestLargeChangeIsCopiedOnce(t *testing.T) {
 	const size = 32 << 20
-	for name, with := range withPayload {
-		codec, message := contract.CommitCodec(), with(make([]byte, size))
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		encoded, err := codec.Marshal(message)
-		if err == nil {
-			err = codec.Unmarshal(encoded, with(nil))
-		}
-		runtime.ReadMemStats(&after)
-		if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated >= 2*size {
-			t.Errorf("%s: %d bytes were allocated for a payload of %d: %v", name, allocated, size, err)
-		}
+	codec, request := contract.CommitCodec(), changeWith(make([]byte, size))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	encoded, err := codec.Marshal(request)
+	if err == nil {
+		err = codec.Unmarshal(encoded, &cachesyncv1.CommitRequest{})
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated >= 2*size {
+		t.Errorf("%d bytes were allocated for a payload of %d: %v", allocated, size, err)
 	}
 }

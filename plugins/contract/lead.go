@@ -112,8 +112,7 @@ func (c *CacheSyncClient) LeadWithBacklog(ctx context.Context, term Term, reason
 	if ctx.Err() != nil {
 		cancel()
 	}
-	_, codec := commitCodecOptions()
-	stream, err := c.rpc.Lead(streaming, &cachesyncv1.LeadRequest{Term: term.Proto(), BacklogReason: reason}, codec)
+	stream, err := c.rpc.Lead(streaming, &cachesyncv1.LeadRequest{Term: term.Proto(), BacklogReason: reason})
 	if err != nil {
 		return Lead{}, failure(ctx, err)
 	}
