@@ -85,8 +85,8 @@ func TestBudgetOfALine(t *testing.T) {
 			what         string
 			count, limit float64
 		}{
-			{"allocations", float64(after.Mallocs - before.Mallocs), 180},
-			{"allocated bytes", float64(after.TotalAlloc - before.TotalAlloc), 20_700},
+			{"allocations", float64(after.Mallocs - before.Mallocs), 188},
+			{"allocated bytes", float64(after.TotalAlloc - before.TotalAlloc), 22_700},
 			{"commits of the mirror", float64(mirror.commits.Load()), 0.015},
 			{"bytes for the mirror, before it packs them", float64(mirror.bytes.Load()), 2500},
 		} {

@@ -205,3 +205,9 @@ func RequestsOf(codec ports.Codec, payload []byte) []ports.Digest {
 	e, _ := ParseEnvelope(data) // damage is reported when the message is loaded
 	return e.Requests
 }
+
+// Encode returns the envelope as it is recorded.
+func (e Envelope) Encode() []byte {
+	data, _ := json.Marshal(e) // it has only strings and numbers
+	return data
+}
