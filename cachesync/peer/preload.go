@@ -57,7 +57,7 @@ func (s *service) holdPreload(call *lineServe, preload *mirrorv1.Preload) error 
 	}
 	replica, takes := s.replica.(preloadReplica)
 	if !takes {
-		return errors.New("a preload for a replica that takes none")
+		return errors.New("this node does not accept preloads")
 	}
 	release, err := replica.AcceptPreload(cachesync.PreloadHeader{
 		ID: preload.GetId(), Term: clusterproto.ToTerm(preload.GetTerm()), MessageID: preload.GetMessageId(), Size: preload.GetSize(),

@@ -116,7 +116,7 @@ func (l *Loop) commit(group []*task, withProducing bool) (postponed int) {
 		t, r := tasks[i], ports.JoinResults(results)
 		switch _, receives := t.request.(flow.Receive); {
 		case t.savesAhead:
-			if r.Err == nil && !r.Done { // or else its produce offers them again, and handles the result
+			if r.Err == nil && !r.Done { // otherwise the commit of the produce repeats these changes
 				t.deferred = nil
 			}
 		case r.Err == nil && receives && !r.Done && postponed < len(group):

@@ -7,8 +7,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 )
 
-// This file shortens the way from one call to the next, where each call needs its own commit. The services of the next messages run
-// together, and one commit has all their results. The commits after it only end one message and mark the next.
+// This file speeds up a workflow in which each call of the producer needs its own commit. The services of the next messages run together,
+// and one commit records all their results. Each later commit only ends one message and marks the next.
 
 // A worker serves at most maxServedAhead messages ahead, and only as many as it writes in maxLead at its present rate. So the services of
 // a workflow with a slow receiver run in their turn.
@@ -29,7 +29,7 @@ func (r servedRound) next(now time.Time) int {
 	return min(int(withinLead), 2*r.messages, maxServedAhead)
 }
 
-// beginsRound reports whether the task is about to commit its produce together with a result that it has not made ahead.
+// beginsRound reports whether the task may lead a new round. The tasks of the previous round may not: their results are committed.
 func (t *task) beginsRound(pace flow.Pace) bool {
 	return pace.ServesAhead && t.place != nil && t.loop.Workflow.Config.Pool == 1 && t.hasUnsavedResult()
 }
