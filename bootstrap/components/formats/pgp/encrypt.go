@@ -141,6 +141,7 @@ func (e *encrypter) Process(_ context.Context, parts []*component.Message) ([]*c
 
 func (e *encrypter) encrypt(part *component.Message, keys keySet) ([]byte, error) {
 	var packets bytes.Buffer
+	packets.Grow(len(part.Content) + len(part.Content)/100) // The rest is for the headers of the packets.
 	e.mu.Lock()
 	plain, err := openpgp.Encrypt(&packets, keys.recipients, nil, keys.signers, &openpgp.FileHints{FileName: part.Meta("fs_name")}, e.config)
 	e.mu.Unlock()
@@ -163,7 +164,12 @@ func withArmor(kind string, packets []byte) ([]byte, error) {
 	return append(text.Bytes(), '\n'), err
 }
 
+// writeAndClose writes in pieces, because each layer of the library copies a whole write into a buffer of its own.
 func writeAndClose(w io.WriteCloser, content []byte) error {
-	_, err := w.Write(content)
-	return errors.Join(err, w.Close())
+	for piece := range slices.Chunk(content, 32<<10) {
+		if _, err := w.Write(piece); err != nil {
+			return errors.Join(err, w.Close())
+		}
+	}
+	return w.Close()
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -275,6 +276,22 @@ func TestCompression(t *testing.T) {
 	sent, err := g.process(encrypt, "key-file: bank.pub, compress: true", orders)
 	if err != nil || len(sent.Content) > len(orders)/10 || !bytes.Equal(g.run(sent.Content, "--decrypt"), orders) {
 		t.Errorf("%d bytes, %v", len(sent.Content), err)
+	}
+}
+
+func TestLargeContentIsNotBufferedWhole(t *testing.T) {
+	g, orders := newGnuPG(t), bytes.Repeat([]byte("pay 100\n"), 1<<20)
+	g.newKey("bank", curve)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	sent, err := g.process(encrypt, "key-file: bank.pub", orders)
+	runtime.ReadMemStats(&after)
+	if err != nil || !bytes.Equal(g.run(sent.Content, "--decrypt"), orders) {
+		t.Fatalf("%d bytes, %v", len(sent.Content), err)
+	}
+	// The race detector doubles the allocation of a buffer that grows.
+	if copies := (after.TotalAlloc - before.TotalAlloc) / uint64(len(orders)); copies > 3 {
+		t.Errorf("encrypting allocates %d times the size of the content", copies)
 	}
 }
 
