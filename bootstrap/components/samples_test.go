@@ -209,6 +209,7 @@ var mappingSamples = map[string][]string{
 	"nothing":                     {`if this.n > 1 { nothing() } else { 1 }`},
 	"number":                      {`this.n.string().number()`},
 	"parse_csv":                   {`this.csv.parse_csv()`},
+	"parse_duration_iso8601":      {`"PT2H".parse_duration_iso8601()`},
 	"parse_json":                  {`content().parse_json()`},
 	"parse_timestamp":             {`"2020".parse_timestamp("2006")`},
 	"parse_timestamp_strptime":    {`"2020".parse_timestamp_strptime("%Y")`},
@@ -291,7 +292,6 @@ var mappingSamples = map[string][]string{
 	"understudy_plain":   {`this.n.understudy_plain()`},
 	"index_of_column":    {`this.text.index_of_column("r")`},
 	"understudy_whole":   {`this.n.floor().understudy_whole()`},
-	"understudy_period":  {`this.text.understudy_period()`},
 	"understudy_pattern": {`this.n.understudy_pattern().catch(0)`},
 	"understudy_seconds": {`this.n.understudy_seconds()`},
 

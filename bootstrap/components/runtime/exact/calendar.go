@@ -58,8 +58,8 @@ func roundTime(target any, arguments []any) (any, error) {
 }
 
 // requireFixedLength refuses the durations whose length Benthos would estimate, or that would overflow.
-func requireFixedLength(value any, _ builtins.Target) (any, error) {
-	text, _ := textOf(value)
+func requireFixedLength(target any, _ []any) (any, error) {
+	text, _ := textOf(target)
 	if math.Abs(secondsIn(text)) >= time.Duration(math.MaxInt64).Seconds() {
 		return nil, errors.New("the duration is longer than 292 years; use ts_add_iso8601() instead")
 	}
@@ -67,7 +67,7 @@ func requireFixedLength(value any, _ builtins.Target) (any, error) {
 	if invalid == nil && (!p.YearsDecimal().IsZero() || !p.MonthsDecimal().IsZero()) {
 		return nil, errors.New("months and years have no fixed length; use ts_add_iso8601() instead")
 	}
-	return value, nil // the method reports an invalid duration
+	return nil, errUnaffected // the original reports an invalid duration
 }
 
 // compareTimes compares two operands of which one is a timestamp, and the other may be its text. Benthos compares their texts, which

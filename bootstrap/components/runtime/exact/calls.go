@@ -64,8 +64,6 @@ func (d Dialect) methodCall(target, name string, arguments expression, u units) 
 		name = sortCellsMethod
 	case name == "sort" && arguments.text == "()" && listOfCells.MatchString(target):
 		return sortCellsMethod + "(cell -> cell)"
-	case name == "parse_duration_iso8601":
-		name = periodMethod + "()." + name
 	case hasForeignPattern(name, arguments.source):
 		name = secondsMethod + "()." + patternMethod + "()." + name
 	case (name == "ts_strptime" || name == "ts_parse") && isField(target):

@@ -106,7 +106,7 @@ func TestDialects(t *testing.T) {
 		{`"abc".slice(low: 3 / 2)`, "bc", "!decimal places"},
 		{`[1, 2].index(0.5)`, "1", "!decimal places"},
 		{`"a".repeat(4 / 2)`, "aa", "aa"},
-		{`"P300Y".parse_duration_iso8601()`, "-8979658473709551616", "!292 years"},
+		{`"P300Y".parse_duration_iso8601()`, "0", "!292 years"},
 		{`"P1DT9000M".parse_duration_iso8601()`, "626400000000000", "626400000000000"},
 		{`range(0, 5, 2)`, "[0,2]", "[0,2,4]"},
 		{`"a: 010".parse_yaml().a`, "8", "!octal"},
@@ -126,7 +126,9 @@ func TestDialects(t *testing.T) {
 }
 
 func TestABenthosFileWarnsOfAnInexactResult(t *testing.T) {
-	for _, expression := range []string{`"0000012500".int64()`, `(19.99 * 100).floor()`, `"%.2f".format(1.005)`, `"Mühle12".slice(5)`, `range(0, 5, 2)`} {
+	for _, expression := range []string{
+		`"0000012500".int64()`, `(19.99 * 100).floor()`, `"%.2f".format(1.005)`, `"Mühle12".slice(5)`, `range(0, 5, 2)`, `"P300Y".parse_duration_iso8601()`,
+	} {
 		log := newLog()
 		if run(exact.Benthos.Mapping(expression), "{}"); !strings.Contains(log.String(), "move the mapping from the Benthos file") {
 			t.Errorf("%s: the log has %q", expression, log)

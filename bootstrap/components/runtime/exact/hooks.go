@@ -22,8 +22,6 @@ const (
 	secondsMethod = "understudy_seconds"
 	// patternMethod precedes a ts_format or ts_strftime whose pattern is of another kind, and would be written as it is.
 	patternMethod = "understudy_pattern"
-	// periodMethod precedes parse_duration_iso8601, which estimates months, and overflows without an error.
-	periodMethod = "understudy_period"
 	// wholeMethod follows a position or a count, whose decimal places Benthos would drop.
 	wholeMethod = "understudy_whole"
 	// decimalMethod follows the operand of a method such as times, which cannot name the source of an argument.
@@ -55,7 +53,6 @@ func registerHooks() {
 	registerHook(wholeMethod, requireWhole)
 	registerHook(decimalMethod, requireDecimal)
 	registerHook(divisorMethod, requireDivisor)
-	registerHook(periodMethod, requireFixedLength)
 	registerHook(listMethod, requireList)
 	registerHook(secondsMethod, requireTime)
 	registerHook(patternMethod, refusePattern)

@@ -92,6 +92,8 @@ var revisions = func() map[string]revision {
 		"ts_add_iso8601": {exact: addPeriod(false), effect: misdates, params: duration, check: checkPeriod},
 		"ts_sub_iso8601": {exact: addPeriod(true), effect: misdates, params: duration, check: checkPeriod},
 		"ts_round":       {exact: roundTime, effect: "has rounded in UTC", params: params{bloblang.NewInt64Param("duration")}},
+
+		"parse_duration_iso8601": {exact: requireFixedLength, effect: "has estimated the length of a month or year, or overflowed"},
 	}
 }()
 
