@@ -156,7 +156,7 @@ func (c *connection) open(ctx context.Context, settings *tls.Config, containerID
 		}
 		c.socket = newSocket(secured)
 	}
-	options := &amqp.ConnOptions{ContainerID: containerID, HostName: c.host, SASLType: c.login, IdleTimeout: idle, MaxFrameSize: maxFrameSize}
+	options := &amqp.ConnOptions{ContainerID: containerID, HostName: c.host, SASLType: c.login, IdleTimeout: idle, MaxFrameSize: libraryFrameLimit}
 	if c.virtualHost != "" {
 		options.HostName = "vhost:" + c.virtualHost
 	}

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"io"
@@ -43,28 +44,68 @@ func (c cancelledAtWrite) Err() error {
 	return c.Context.Err()
 }
 
+// The socket lengthens each transfer, so a frame that the broker has filled is larger than the announced size when the library reads it.
+func TestAFullFrameIsReceived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const no, source, tag = "\x42", "\x00\x53\x28\x45", "\xa0\x01t"
+		attach := frame(0x12, name, zero, no, null, null, source, null, null, null, zero)
+		transfer := frame(performativeTransfer, zero, zero, tag, zero, yes)
+		payload := bytes.Repeat([]byte("x"), maxFrameSize-len(transfer))
+		binary.BigEndian.PutUint32(transfer, maxFrameSize)
+
+		conn, opened := connectToScriptedBroker(t, attach, slices.Concat(transfer, payload))
+		if announced := "\x70\x00\x01\x00\x00"; !bytes.Contains(<-opened, []byte(announced)) {
+			t.Error("the broker is not asked for frames of 64 KiB")
+		}
+		receiver, err := conn.session.NewReceiver(t.Context(), "orders", &amqp.ReceiverOptions{Name: "l"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if received, err := receiver.Receive(t.Context(), nil); err != nil || !bytes.Equal(rawMessage(received), payload) {
+			t.Errorf("the payload is not received whole: %v", err)
+		}
+	})
+}
+
+// Encoded fields of performatives.
+const (
+	null = "\x40"
+	yes  = "\x41"
+	zero = "\x43"
+	ten  = "\x52\x0a"
+	name = "\xa1\x01l"
+)
+
 // attachToScriptedBroker returns a sender that has credit. The broker confirms no message.
 func attachToScriptedBroker(t *testing.T) (*connection, *amqp.Sender) {
 	t.Helper()
-	const (
-		header = "AMQP\x00\x01\x00\x00"
-		null   = "\x40"
-		yes    = "\x41"
-		zero   = "\x43"
-		ten    = "\x52\x0a"
-		name   = "\xa1\x01l"
-		target = "\x00\x53\x29\x45"
-	)
-	open, begin := frame(0x10, name), frame(0x11, "\x60\x00\x00", zero, ten, ten)
+	const target = "\x00\x53\x29\x45"
 	attach, flow := frame(0x12, name, zero, yes, null, null, null, target), frame(0x13, zero, ten, zero, ten, zero, zero, ten)
+	conn, _ := connectToScriptedBroker(t, slices.Concat(attach, flow))
+	sender, err := conn.session.NewSender(t.Context(), "orders", &amqp.SenderOptions{Name: "l"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conn, sender
+}
+
+// connectToScriptedBroker returns a connection with a session, and the frame that has opened it. Each later frame gets one of the answers.
+func connectToScriptedBroker(t *testing.T, answers ...[]byte) (*connection, <-chan []byte) {
+	t.Helper()
+	header, open, begin := []byte("AMQP\x00\x01\x00\x00"), frame(performativeOpen, name), frame(0x11, "\x60\x00\x00", zero, ten, ten)
+	opened := make(chan []byte, 1)
 
 	client, server := net.Pipe()
 	go func() {
 		requests := newSocket(server)
-		for _, answer := range [][]byte{[]byte(header), open, begin, slices.Concat(attach, flow)} {
-			if requests.readFrame() == nil {
-				_, _ = server.Write(answer)
+		for _, answer := range append([][]byte{header, open, begin}, answers...) {
+			if requests.readFrame() != nil {
+				return
 			}
+			if descriptorOf(frameBody(requests.frame)) == performativeOpen {
+				opened <- slices.Clone(requests.frame)
+			}
+			_, _ = server.Write(answer)
 		}
 		_, _ = io.Copy(io.Discard, server)
 	}()
@@ -74,11 +115,7 @@ func attachToScriptedBroker(t *testing.T) (*connection, *amqp.Sender) {
 	if err := conn.open(t.Context(), nil, "test", idleTimeout); err != nil {
 		t.Fatal(err)
 	}
-	sender, err := conn.session.NewSender(t.Context(), "orders", &amqp.SenderOptions{Name: "l"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return conn, sender
+	return conn, opened
 }
 
 // frame encodes a performative whose fields are encoded already.

@@ -19,6 +19,8 @@ const (
 	// maxFrameSize is the size announced to the broker. The socket accepts larger frames, up to frameLimit.
 	maxFrameSize = 64 << 10
 	frameLimit   = 16 << 20
+	// libraryFrameLimit is the size that the library accepts. The socket adds the header of a data section, of 8 bytes, to a transfer.
+	libraryFrameLimit = frameLimit + 8
 	// maxDepth bounds the nesting of values, which the library decodes recursively.
 	maxDepth = 64
 )
@@ -28,6 +30,7 @@ const (
 	codeDescribed  = 0x00
 	codeNull       = 0x40
 	codeSmallUlong = 0x53
+	codeUint       = 0x70
 	codeChar       = 0x73
 	codeUlong      = 0x80
 	codeBinary32   = 0xb0
@@ -37,6 +40,7 @@ const (
 
 // Descriptors.
 const (
+	performativeOpen     = 0x10
 	performativeTransfer = 0x14
 	performativeDetach   = 0x16
 	sectionProperties    = 0x73
@@ -112,11 +116,21 @@ func (s *socket) readFrame() error {
 
 // Write implements io.Writer. The library writes one frame in each call.
 func (s *socket) Write(frame []byte) (int, error) {
-	if s.keepLinks.Load() && descriptorOf(frameBody(frame)) == performativeDetach {
+	switch performative := descriptorOf(frameBody(frame)); {
+	case performative == performativeDetach && s.keepLinks.Load():
 		_ = s.Close()
 		return 0, net.ErrClosed
+	case performative == performativeOpen:
+		frame = withMaxFrameSize(frame)
 	}
 	return s.Conn.Write(frame)
+}
+
+// withMaxFrameSize makes an open frame announce maxFrameSize. The library has one setting for the size that it announces and for the one
+// that it accepts.
+func withMaxFrameSize(open []byte) []byte {
+	field := func(size uint32) []byte { return binary.BigEndian.AppendUint32([]byte{codeUint}, size) }
+	return bytes.Replace(open, field(libraryFrameLimit), field(maxFrameSize), 1)
 }
 
 // frameBody returns what follows the header of a frame, or nil for a frame of SASL.
