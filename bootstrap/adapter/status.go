@@ -38,8 +38,9 @@ type WorkflowStatus struct {
 
 // Status may be called at any time.
 func (a *Adapter) Status() Status {
-	s := Status{ID: a.id, State: a.root.State(), Workflows: []WorkflowStatus{}}
-	for _, u := range a.units() {
+	units := a.units()
+	s := Status{ID: a.id, State: a.root.State(), Workflows: make([]WorkflowStatus, 0, len(units))}
+	for _, u := range units {
 		s.Workflows = append(s.Workflows, a.statusOf(u))
 	}
 	for _, workflow := range a.table.Workflows() {

@@ -208,7 +208,7 @@ func (t *deployTarget) activate(ctx context.Context, record rollout.Record, base
 		return nil, t.releases.commit(t.releases.running, record, false)
 	}
 	next, err := t.toActivate(record.Digest, follows)
-	working := e.host().Status().Phase == host.PhaseRunning
+	working := e.host().Phase() == host.PhaseRunning
 	if err == nil && next.Config.ID != e.Config().ID && e.setup.cfg.ClusterName != "" {
 		return nil, t.restartWith(ctx, next.Loaded, record)
 	}

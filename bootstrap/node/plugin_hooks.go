@@ -178,7 +178,7 @@ func (r *runner) latePremain() contract.Premain {
 // runningComponents returns the components that are started now, and that the weave file lets agents hook.
 func (r *runner) runningComponents() (running []profiler.Joinpoint) {
 	components := slices.Concat(r.engine.Adapter().Started(), r.SharedAdapter().Started())
-	if r.engine.Config() == nil && r.Host().Status().Phase == host.PhaseRunning { // a program
+	if r.engine.Config() == nil && r.Host().Phase() == host.PhaseRunning { // a program
 		components = r.components()
 	}
 	listed := map[spec.Component]bool{}

@@ -292,7 +292,7 @@ func workflowCount(cfg *spec.Config) (n int) {
 // the ports may be those of the master.
 func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *components.Factory) error {
 	switch {
-	case e.host().Status().Phase == host.PhaseRunning:
+	case e.host().Phase() == host.PhaseRunning:
 		return errors.Join(fresh.SurveyReload(old, cfg)...)
 	case dryRun:
 		return nil

@@ -83,7 +83,7 @@ func (s *failedHandler) listFailed(ctx context.Context, request *controlv1.ListF
 	if err != nil {
 		return nil, err
 	}
-	master := s.node.Host().Status().Phase == host.PhaseRunning
+	master := s.node.Host().Phase() == host.PhaseRunning
 	all, unreadable := s.failedMessages(ctx, store)
 	byKey, unsearched := s.failedWithKey(ctx, request.Match)
 	if request.Words && byKey != nil && unsearched == nil {

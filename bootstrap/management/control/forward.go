@@ -230,7 +230,7 @@ func (s *router) workingAdapter() (*adapter.Adapter, error) {
 		return nil, ErrNoAdapter
 	}
 	a := s.engine.Adapter()
-	if a != nil && s.node.Host().Status().Phase == host.PhaseRunning {
+	if a != nil && s.node.Host().Phase() == host.PhaseRunning {
 		return a, nil
 	}
 	if master := s.otherMaster(); master != "" {

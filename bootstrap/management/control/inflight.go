@@ -81,7 +81,7 @@ func (s *inflightHandler) inflight(ctx context.Context, id string) (*inflightVie
 		return nil, ErrNoAdapter
 	}
 	node := s.node.Host()
-	v := &inflightView{master: node.Status().Phase == host.PhaseRunning}
+	v := &inflightView{master: node.Phase() == host.PhaseRunning}
 	if role := node.Role(); role.Role != contract.RoleMaster {
 		v.masterID = role.MasterID
 	}
@@ -101,7 +101,7 @@ func (s *inflightHandler) inflight(ctx context.Context, id string) (*inflightVie
 		v.fault = "only the engine's view: " + err.Error()
 	}
 	// A master that is draining still has messages, and its engine has newer state than the mirror.
-	if a := s.engine.Adapter(); a != nil && (v.master || node.Status().Phase == host.PhaseStopping) {
+	if a := s.engine.Adapter(); a != nil && (v.master || node.Phase() == host.PhaseStopping) {
 		v.flights = a.Flights()
 	}
 	return v, nil

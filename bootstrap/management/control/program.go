@@ -85,7 +85,7 @@ func (s *programHandler) controlProgram(ctx context.Context, request *controlv1.
 	return &controlv1.ControlProgramResponse{NodeId: s.nodeID, Program: s.node.OwnStatus(ctx).Program}, nil
 }
 
-func (s *programHandler) works() bool { return s.node.Host().Status().Phase == host.PhaseRunning }
+func (s *programHandler) works() bool { return s.node.Host().Phase() == host.PhaseRunning }
 
 func (s *programHandler) switchProgram(ctx context.Context, watch programWatch, stops, starts bool) error {
 	s.switching.Lock()

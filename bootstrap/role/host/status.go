@@ -66,6 +66,13 @@ func (n *Node) Status() Status {
 	return s
 }
 
+// Phase returns that field of Status, without the cost of the status of every workflow.
+func (n *Node) Phase() Phase {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.phase
+}
+
 // Failover returns the failover plugin if it is up, for its status.
 func (n *Node) Failover() (contract.Failover, bool) {
 	plugin, up, _ := n.election.link.get()
