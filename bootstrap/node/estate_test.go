@@ -207,11 +207,11 @@ func TestDeploymentParsesTheOwnFileOnlyAfterAnEdit(t *testing.T) {
 	atStart := e.ownFile.Parses()
 	e.deploy(2)
 	if parses := e.ownFile.Parses() - atStart; parses != 1 {
-		t.Errorf("a deployment has parsed the edited file %d times, want once", parses)
+		t.Errorf("a deployment has parsed the edited file and its release %d times, want once", parses)
 	}
 	out, err := e.client.Deploy(t.Context(), &controlv1.DeployRequest{Previous: true})
-	if parses := e.ownFile.Parses() - atStart - 1; err != nil || out.Fault != "" || parses != 0 {
-		t.Errorf("the activation of another release has parsed the unchanged file %d times: %v, %v", parses, out, err)
+	if parses := e.ownFile.Parses() - atStart - 1; err != nil || out.Fault != "" || parses != 2 {
+		t.Errorf("the deployment of another release has made %d parses, want two of that release, to stage and to check it: %v, %v", parses, out, err)
 	}
 }
 

@@ -38,11 +38,7 @@ func (s *setup) readOwn() (*release.Loaded, error) {
 
 // parse loads a release as this node runs it. variables replace the files of the node.
 func (s *setup) parse(kept *release.Release, variables ...spec.Source) (*release.Loaded, error) {
-	loaded, err := kept.Load(s.cfg.AdapterFile, s.cfg.Properties(), variables...)
-	if err != nil {
-		return nil, err
-	}
-	return loaded, nil
+	return kept.LoadWith(&s.ownFile, s.cfg.AdapterFile, s.cfg.Properties(), variables...)
 }
 
 // loadAdapter chooses the release at a start: the one that ran last, unless the node's own files are an edit of that.

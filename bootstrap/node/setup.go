@@ -58,7 +58,7 @@ type setup struct {
 	cfg     *config.Config
 	// adapter is the adapter file that the node starts with; nil without one.
 	adapter *spec.Config
-	// ownFile loads the node's own adapter file, which each activation compares with its release.
+	// ownFile loads the node's own adapter file, which each activation compares with its release, and the releases that may equal it.
 	ownFile spec.Loader
 	// floating are the addresses of failover.floating.address.
 	floating []floating.Address

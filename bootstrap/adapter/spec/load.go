@@ -71,6 +71,11 @@ func LoadGenerated(file string, text []byte, lines map[int]int, included ...Sour
 
 // LoadGeneratedOverriding is LoadGenerated with other values for the variables of its files.
 func LoadGeneratedOverriding(file string, text []byte, lines map[int]int, values Variables, included ...Source) (*Config, error) {
+	return parseWith(file, text, lines, values, filesOnDisk(file, included...))
+}
+
+// filesOnDisk returns those that an adapter file may include. The sources take the place of the files with their names.
+func filesOnDisk(file string, included ...Source) files {
 	read := func(name, path string) ([]byte, error) {
 		if i := slices.IndexFunc(included, func(s Source) bool { return s.Path == name }); i >= 0 {
 			return included[i].Text, nil
@@ -78,7 +83,7 @@ func LoadGeneratedOverriding(file string, text []byte, lines map[int]int, values
 		return ReadIncluded(path)
 	}
 	match := func(pattern string) ([]string, error) { return IncludedFiles(file, pattern) }
-	return parseWith(file, text, lines, values, files{read, match})
+	return files{read, match}
 }
 
 func renumber(n *yaml.Node, lines map[int]int) {

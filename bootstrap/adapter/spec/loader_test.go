@@ -1,11 +1,24 @@
 package spec
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 )
+
+// describeLoaded returns what the tests of the loader vary.
+func describeLoaded(cfg *Config, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	text := cfg.Digest
+	for _, w := range cfg.workflows() {
+		text += fmt.Sprintln(w.ID, w.Pool, w.Window)
+	}
+	return text
+}
 
 func TestLoaderParsesAgainAfterEveryChange(t *testing.T) {
 	const (
@@ -21,12 +34,6 @@ func TestLoaderParsesAgainAfterEveryChange(t *testing.T) {
 	}
 	write := func(name, format string, values ...any) {
 		must(os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, format, values...), 0o644))
-	}
-	describe := func(cfg *Config, err error) string {
-		if err != nil {
-			return err.Error()
-		}
-		return fmt.Sprint(cfg.Digest, cfg.Channels[0].Workflows[0].Pool, cfg.Channels[0].Workflows[0].Window)
 	}
 	must(os.Mkdir(filepath.Join(dir, "channels"), 0o755))
 	write("channels/a.yaml", channel, "a")
@@ -51,20 +58,69 @@ func TestLoaderParsesAgainAfterEveryChange(t *testing.T) {
 		{name: "restored variables", make: func() { write("node.properties", "POOL=3") }},
 	} {
 		change.make()
-		want, parses := describe(Load(file)), loader.Parses()
+		want, parses := describeLoaded(Load(file)), loader.Parses()
 		if want == before {
 			t.Fatalf("%s: the change has no effect on %s", change.name, want)
 		}
 		before = want
 		for range 3 {
 			cfg, err := loader.Load(file)
-			if got := describe(cfg, err); got != want || (err != nil) != change.invalid {
+			if got := describeLoaded(cfg, err); got != want || (err != nil) != change.invalid {
 				t.Fatalf("%s: got %s, want %s", change.name, got, want)
 			}
 			cfg.Digest = "that of a release"
 		}
 		if parses := loader.Parses() - parses; parses != 1 && !change.invalid {
 			t.Errorf("%s: %d parses, want 1", change.name, parses)
+		}
+	}
+}
+
+func TestLoaderParsesOnlySourcesThatDifferFromItsFile(t *testing.T) {
+	const (
+		adapter = "adapter: {id: a, variables: node.properties, include: [channels/*.yaml]}"
+		channel = "id: %s\nworkflows: [{id: w%[1]s, pool: '${POOL}', window: '${WINDOW}', consumer: {fs: {directory: in}}, producer: {drop: {}}}]"
+	)
+	dir := t.TempDir()
+	file := filepath.Join(dir, "adapter.yaml")
+	write := func(name, text string) {
+		if err := errors.Join(os.MkdirAll(filepath.Join(dir, "channels"), 0o755), os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	source := func(name, text string) Source { return Source{Path: name, Text: []byte(text)} }
+	main, first := source(file, adapter), source("channels/a.yaml", fmt.Sprintf(channel, "a"))
+	for name, c := range map[string]struct {
+		sources []Source
+		change  func()
+		parses  int
+	}{
+		"same files":       {sources: []Source{main, first}},
+		"edited on disk":   {sources: []Source{main, first}, change: func() { write(first.Path, fmt.Sprintf(channel, "b")) }},
+		"adapter file":     {sources: []Source{source(file, adapter+"\n"), first}, parses: 1},
+		"other channel":    {sources: []Source{main, source(first.Path, fmt.Sprintf(channel, "b"))}, parses: 1},
+		"further channel":  {sources: []Source{main, first, source("channels/c.yaml", fmt.Sprintf(channel, "c"))}, parses: 1},
+		"no channel":       {sources: []Source{main}, parses: 1},
+		"kept variables":   {sources: []Source{main, first, source("node.properties", "POOL=4")}, parses: 1},
+		"edited variables": {sources: []Source{main, first}, change: func() { write("node.properties", "POOL=3") }, parses: 1},
+		"environment":      {sources: []Source{main, first}, change: func() { t.Setenv("WINDOW", "20") }, parses: 1},
+	} {
+		write("adapter.yaml", adapter)
+		write(first.Path, string(first.Text))
+		write("node.properties", "POOL=2")
+		t.Setenv("WINDOW", "10")
+		var loader Loader
+		if _, err := loader.Load(file); err != nil {
+			t.Fatal(err)
+		}
+		if c.change != nil {
+			c.change()
+		}
+		if got, want := describeLoaded(loader.LoadSources(file, c.sources)), describeLoaded(LoadSources(file, c.sources)); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+		if parses := loader.Parses() - 1; parses != c.parses {
+			t.Errorf("%s: %d parses, want %d", name, parses, c.parses)
 		}
 	}
 }

@@ -42,8 +42,13 @@ func loadSources(file string, sources []Source, overrides Variables) (*Config, e
 	if len(sources) == 0 {
 		return nil, errors.New("the adapter file is missing")
 	}
+	return parseWith(file, sources[0].Text, nil, overrides, filesAmong(file, sources[1:]))
+}
+
+// filesAmong returns the included sources of an adapter file. Files of variables that are not among them are read from the disk.
+func filesAmong(file string, included []Source) files {
 	read := func(name, path string) ([]byte, error) {
-		for _, s := range sources[1:] {
+		for _, s := range included {
 			if s.Path == name {
 				return s.Text, nil
 			}
@@ -53,8 +58,8 @@ func loadSources(file string, sources []Source, overrides Variables) (*Config, e
 		}
 		return nil, fmt.Errorf("%s was not kept with this version: %w", name, fs.ErrNotExist)
 	}
-	match := func(pattern string) ([]string, error) { return includedSources(file, pattern, sources[1:]), nil }
-	return parseWith(file, sources[0].Text, nil, overrides, files{read, match})
+	match := func(pattern string) ([]string, error) { return includedSources(file, pattern, included), nil }
+	return files{read, match}
 }
 
 // include reads the file at path, which the adapter file calls name.

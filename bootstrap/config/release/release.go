@@ -96,11 +96,16 @@ func OfSources(sources []spec.Source) *Release {
 
 // Load parses the release as if it were the adapter file at this path. variables replace the files of the node.
 func (r *Release) Load(path string, properties spec.SystemProperties, variables ...spec.Source) (*Loaded, error) {
+	return r.LoadWith(&spec.Loader{}, path, properties, variables...)
+}
+
+// LoadWith is Load with a loader that may have parsed the files of the release already.
+func (r *Release) LoadWith(loader *spec.Loader, path string, properties spec.SystemProperties, variables ...spec.Source) (*Loaded, error) {
 	system, err := properties.Source(r.Sources[0].Text)
 	if err != nil {
 		return nil, fmt.Errorf("release %.12s: %w", r.Digest(), err)
 	}
-	cfg, err := spec.LoadSources(path, append(append(r.specSources(), system), variables...))
+	cfg, err := loader.LoadSources(path, append(append(r.specSources(), system), variables...))
 	if err != nil {
 		return nil, fmt.Errorf("release %.12s: %w", r.Digest(), err)
 	}
