@@ -72,6 +72,7 @@ func (s *assembly) limitMemory(log *slog.Logger) {
 	}
 	budget.SetLimits(s.memory.limits)
 	s.budget = budget.New(s.memory.bytes, log)
+	s.budget.SetWorkflows(workflowCount(s.adapter))
 	if _, set := s.options.Env("GOGC"); !set {
 		s.budget.BoundGarbage(debug.SetGCPercent)
 	}

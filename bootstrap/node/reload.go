@@ -309,6 +309,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *compone
 // useConfig makes another adapter file the current one, and announces it to the other nodes.
 func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
 	e.assembly.surveySources(cfg, factory)
+	e.assembly.budget.SetWorkflows(workflowCount(cfg))
 	e.config.Store(cfg)
 	e.publishUnbuilt(cfg)
 	e.host().Reloaded(e.setup.workloadDigest(cfg))

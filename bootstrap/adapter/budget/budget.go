@@ -75,6 +75,8 @@ type Budget struct {
 	// setGCPercent is nil unless BoundGarbage was called. gcPercent is its last argument, and changes counts those of used.
 	setGCPercent       func(int) int
 	gcPercent, changes int
+	// workflows is the argument of SetWorkflows.
+	workflows int
 }
 
 // request asks for more bytes for a reservation. granted is closed when it has them.

@@ -12,8 +12,10 @@ const (
 	// plugins stays under 300 MB. The heap is read after every heapEvery changes. That is several times between two collections,
 	// because the live data doubles and halves with the groups in flight.
 	looseHeap, looseStep, heapEvery = 76 << 20, 25, 256
-	// A heap of largeHeap bytes consists mostly of waiting messages, which reserve nothing.
+	// A heap that has largeHeap bytes more than the workflows need consists largely of waiting messages, which reserve nothing.
 	largeHeap, largeGCPercent = 96 << 20, 40
+	// heapPerWorkflow is about what an idle workflow needs on the master, with the versions of its settings during a deployment.
+	heapPerWorkflow = 256 << 10
 )
 
 // BoundGarbage lets the budget change the GC percentage with set, which is debug.SetGCPercent outside of tests.
@@ -21,6 +23,16 @@ func (b *Budget) BoundGarbage(set func(percent int) int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.setGCPercent, b.gcPercent = set, usualGCPercent
+}
+
+// SetWorkflows states how many workflows the node has, so that their memory is not taken for that of waiting messages.
+func (b *Budget) SetWorkflows(count int) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.workflows = count
 }
 
 // adjustGCLocked is called after the reserved bytes have changed.
@@ -33,7 +45,7 @@ func (b *Budget) adjustGCLocked() {
 	case percent == tightGCPercent:
 		percent = usualGCPercent
 	case b.changes%heapEvery == 0:
-		percent = percentFor(b.heap(false))
+		percent = percentFor(b.heap(false), b.workflows)
 	}
 	if percent != b.gcPercent {
 		b.gcPercent = percent
@@ -42,8 +54,8 @@ func (b *Budget) adjustGCLocked() {
 }
 
 // percentFor returns the GC percentage for a live heap while little content is in flight.
-func percentFor(live int64) int {
-	if live >= largeHeap {
+func percentFor(live int64, workflows int) int {
+	if live >= largeHeap+int64(workflows)*heapPerWorkflow {
 		return largeGCPercent
 	}
 	percent := looseGCPercent

@@ -44,4 +44,13 @@ func TestGCPercentFollowsTheContentInFlight(t *testing.T) {
 		}
 	}
 	expect("with many small messages while the heap grows", looseGCPercent, 200, usualGCPercent, largeGCPercent)
+	got = got[:0]
+	b.SetWorkflows(1000)
+	for _, live := range []int64{300 * mib, 500 * mib} {
+		b.heap = func(bool) int64 { return live }
+		for range heapEvery {
+			reserve(1).Release()
+		}
+	}
+	expect("with many workflows, and then with waiting messages too", usualGCPercent, largeGCPercent)
 }
