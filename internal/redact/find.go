@@ -95,7 +95,15 @@ func InText(text string) []string { return inText(text, isOpaque) }
 // InPrivateText is InText for a value that is likely to hold a token, so that a UUID in a URL counts as one.
 func InPrivateText(text string) []string { return inText(text, looksRandom) }
 
+// mayHaveLoginOrAssignment is true if one of the patterns of inText matches. It is false for most texts, and far quicker than they are.
+func mayHaveLoginOrAssignment(text string) bool {
+	return strings.Contains(text, "://") || strings.Contains(text, "@") || strings.Count(text, "=") > strings.Count(text, " =")
+}
+
 func inText(text string, isToken func(string) bool) (found []string) {
+	if !mayHaveLoginOrAssignment(text) {
+		return nil
+	}
 	for _, match := range urlInText.FindAllString(text, -1) {
 		found = append(found, inURL(strings.TrimRight(match, "'"), isToken)...)
 	}
