@@ -3,7 +3,10 @@ package adapter
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+
+	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -58,15 +61,34 @@ func (a *Adapter) compare(cfg *spec.Config, b *builder) (change Change, stay map
 }
 
 // fingerprintOf returns that of a unit. It is equal under all files in which the unit stays.
-func (a *Adapter) fingerprintOf(u *unit) string {
-	if u.fingerprint == "" {
+func (a *Adapter) fingerprintOf(u *unit) *fingerprint {
+	if u.fingerprint == nil {
 		u.fingerprint = a.builder.fingerprint(u.cfg)
 	}
 	return u.fingerprint
 }
 
-// fingerprint is the same for workflows that do the same, with the same resources. Where they stand in the file does not count.
-func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
+// fingerprint is equal for workflows that do the same, with the same resources. Where they stand in the file does not count.
+type fingerprint struct {
+	// settings are those of the workflow, with its on-error.
+	settings string
+	// steps and nodes have an entry for the consumer, each service and the producer.
+	steps []stepFingerprint
+	nodes []*yaml.Node
+}
+
+// stepFingerprint is what a step depends on besides its node.
+type stepFingerprint struct {
+	id, typ           string
+	traits            ports.Traits
+	checkpoint, hasID bool
+}
+
+func (f *fingerprint) equal(other *fingerprint) bool {
+	return f.settings == other.settings && slices.Equal(f.steps, other.steps) && slices.EqualFunc(f.nodes, other.nodes, spec.Equal)
+}
+
+func (b *builder) fingerprint(w *spec.WorkflowConfig) *fingerprint {
 	var out strings.Builder
 	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window,
 		w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
@@ -74,15 +96,19 @@ func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
 	if c := w.Consumer.Changes; c != nil {
 		fmt.Fprintln(&out, spec.Canonical(c.Key), spec.Canonical(c.Compare), c.MaxRemoved)
 	}
-	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }
-	add(w.Consumer)
-	for _, s := range w.Services {
-		add(s.Spec)
-		fmt.Fprintln(&out, s.Checkpoint, s.HasID)
+	steps := len(w.Services) + 2
+	f := &fingerprint{steps: make([]stepFingerprint, 0, steps), nodes: make([]*yaml.Node, 0, steps)}
+	add := func(s ports.Spec, checkpoint, hasID bool) {
+		f.steps, f.nodes = append(f.steps, stepFingerprint{s.ID, s.Type, b.traits(s), checkpoint, hasID}), append(f.nodes, s.Node)
 	}
-	add(w.Producer)
+	add(w.Consumer, false, false)
+	for _, s := range w.Services {
+		add(s.Spec, s.Checkpoint, s.HasID)
+	}
+	add(w.Producer, false, false)
 	out.WriteString(b.handlerText(w.OnError))
-	return out.String()
+	f.settings = out.String()
+	return f
 }
 
 // connectorText is like fingerprint for the consumer or producer at a path. It is empty if the workflow has none there.

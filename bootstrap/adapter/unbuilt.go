@@ -87,5 +87,5 @@ func (a *Adapter) keeps(u *unit, next *spec.WorkflowConfig, b *builder) bool {
 		return next.Unbuilt != nil
 	}
 	own := a.fingerprintOf(u) // now, while the builder is one that could build it
-	return next.Unbuilt != nil || own == b.fingerprint(next)
+	return next.Unbuilt != nil || own.equal(b.fingerprint(next))
 }

@@ -24,8 +24,8 @@ type unit struct {
 	stats   *stats.Workflow
 	// channelID never changes, so it can be read without the lock while a reload replaces channel.
 	channelID string
-	// fingerprint is empty until Adapter.fingerprintOf needs it.
-	fingerprint string
+	// fingerprint is nil until Adapter.fingerprintOf needs it.
+	fingerprint *fingerprint
 	// unbuilt is spec.WorkflowConfig.Unbuilt in the current file, which cfg may precede.
 	unbuilt error
 	// workflow is what was built last; after a stop it is closed.

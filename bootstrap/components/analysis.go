@@ -44,8 +44,9 @@ type analyzer struct {
 	// learnedBefore is learned of the previous file, if that has the same secrets. It is read-only.
 	learnedBefore map[fingerprint]bool
 
-	mu    sync.Mutex
-	trees map[ports.Spec]tree // by treeKey; guarded by mu
+	mu sync.Mutex
+	// trees has several for a component only if the engine has set other fields of its spec. It is guarded by mu.
+	trees map[componentKey][]tree
 	// learned has the resolved settings, and the paths of steps, whose secrets and names are known. It is guarded by mu.
 	learned map[fingerprint]bool
 	// linted has the fingerprint of each configuration in which lint has found no error.
@@ -67,6 +68,8 @@ type analyzer struct {
 // tree is a component of the file, with the errors in its variables and its structure.
 type tree struct {
 	*steptree.Step
+	// key is the treeKey of the component.
+	key    *ports.Spec
 	faults []error
 	// traits are those of a component that has passed its check.
 	traits func() ports.Traits
@@ -87,7 +90,7 @@ func treeKey(spec ports.Spec) ports.Spec {
 
 func (a *analyzer) treeLocked(spec ports.Spec) tree {
 	spec = treeKey(spec)
-	if known, found := a.trees[spec]; found {
+	if known, found := a.knownTreeLocked(spec); found {
 		return known
 	}
 	a.work.Trees.Add(1)
@@ -110,12 +113,23 @@ func (a *analyzer) treeLocked(spec ports.Spec) tree {
 		wrong = append(wrong, a.source(spec.File).Fault(root.Node.Line, "%s: a %s is not a component", spec.Path, spec.Kind))
 	}
 	wrong = append(wrong, a.shareChanges(root)...)
-	return a.addTreeLocked(spec, root, slices.Concat(faults, document.Without(wrong, faults)))
+	return a.addTreeLocked(new(spec), root, slices.Concat(faults, document.Without(wrong, faults)))
 }
 
-func (a *analyzer) addTreeLocked(key ports.Spec, root *steptree.Step, faults []error) tree {
-	a.trees[key] = tree{root, faults, sync.OnceValue(func() ports.Traits { return a.knownTraits(key, root) })}
-	return a.trees[key]
+func (a *analyzer) knownTreeLocked(key ports.Spec) (_ tree, found bool) {
+	for _, t := range a.trees[componentKey{key.Path, key.Node}] {
+		if *t.key == key {
+			return t, true
+		}
+	}
+	return tree{}, false
+}
+
+func (a *analyzer) addTreeLocked(key *ports.Spec, root *steptree.Step, faults []error) tree {
+	t := tree{root, key, faults, sync.OnceValue(func() ports.Traits { return a.knownTraits(*key, root) })}
+	at := componentKey{key.Path, key.Node}
+	a.trees[at] = append(a.trees[at], t)
+	return t
 }
 
 // knownTraits is traits for a component, unless the findings have them.
@@ -169,11 +183,11 @@ func (a *analyzer) adoptTrees(other *analyzer, specs iter.Seq[ports.Spec]) {
 	defer other.mu.Unlock()
 	maps.Copy(a.learned, other.learned)
 	for spec := range specs {
-		t, found := other.trees[treeKey(spec)]
+		t, found := other.knownTreeLocked(treeKey(spec))
 		if !found || len(t.faults) > 0 || spec.Changes != nil || a.hasExternal(t.Step) {
 			continue
 		}
-		a.addTreeLocked(treeKey(spec), t.Step, nil)
+		a.addTreeLocked(t.key, t.Step, nil)
 		if settings, has := other.settings.Load(t.Step); has {
 			a.settings.Store(t.Step, settings)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
@@ -26,19 +27,28 @@ var reservedTypes = map[component.Kind][]string{
 // replacedTypes are the native types that Benthos has itself, in the same kinds.
 var replacedTypes = []string{"command", "file", "http", "http_client", "http_server", "subprocess"}
 
-// isBenthosPlugin reports whether the program has added a type to Benthos under the name of a built-in component.
-func isBenthosPlugin(builtin component.Spec) bool {
+// globalTypes has the types that are registered globally with Benthos. The value is false for replacedTypes.
+type globalTypes map[typeKey]bool
+
+func findGlobalTypes() globalTypes {
+	found := globalTypes{}
 	for _, names := range kinds {
-		if names.public == builtin.Kind {
-			return !slices.Contains(replacedTypes, builtin.Name) && benthos.IsGlobal(names.benthos, builtin.Name)
+		for _, name := range benthos.GlobalNames(names.benthos) {
+			found[typeKey{names.public, name}] = !slices.Contains(replacedTypes, name)
 		}
 	}
-	return false
+	return found
 }
 
-// withoutBenthosPlugins removes the types that would replace such a plugin in the environment of the file.
-func withoutBenthosPlugins(types native.Types) native.Types {
-	return slices.DeleteFunc(types, func(t native.Type) bool { return isBenthosPlugin(t.Spec) })
+// replace reports whether the program has added a type to Benthos under the name of a built-in component.
+func (g globalTypes) replace(builtin *component.Spec) bool {
+	return g[typeKey{builtin.Kind, builtin.Name}]
+}
+
+// newRegistry leaves out the native types that would replace such a type in the environment of the file. fill completes the registry.
+func newRegistry(memory *budget.Budget) *registry {
+	global := findGlobalTypes()
+	return &registry{global: global, native: slices.DeleteFunc(nativeTypes(memory), func(t native.Type) bool { return global.replace(&t.Spec) })}
 }
 
 // markCustom marks the steps whose type is the user's, and has the name of a built-in type of any kind.

@@ -25,6 +25,7 @@ func (a *analyzer) declare(definition component.Definition, options *yaml.Node, 
 	if definition.Declare == nil || options == nil {
 		return component.Declaration{}
 	}
+	a.work.Declarations.Add(1)
 	return definition.Declare(component.Parse(definition.Spec.Options, component.FromYAML(options), env.Dir), env)
 }
 

@@ -130,7 +130,7 @@ func New(options Options) (*Factory, error) {
 	if options.LookupEnv == nil {
 		options.LookupEnv = os.LookupEnv
 	}
-	f := &Factory{options: options, types: &registry{native: withoutBenthosPlugins(nativeTypes(options.Memory))}, secrets: secrets.New()}
+	f := &Factory{options: options, types: newRegistry(options.Memory), secrets: secrets.New()}
 	if options.Checked != nil && options.After == nil {
 		f.secrets = options.Checked.secrets.Extension()
 	}
@@ -160,7 +160,7 @@ func New(options Options) (*Factory, error) {
 	a := &analyzer{
 		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},
 		lookupEnv: options.LookupEnv, relocate: options.Relocate, work: cmp.Or(options.Work, &Work{}),
-		trees: map[ports.Spec]tree{}, learned: map[fingerprint]bool{}, learnedBefore: before.learnedSoFar(),
+		trees: map[componentKey][]tree{}, learned: map[fingerprint]bool{}, learnedBefore: before.learnedSoFar(),
 		common: component.Env{
 			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
 			Logger: slog.New(f.secrets.Handler(redact.HandlerWithoutValues(options.Logger.Handler()))), Process: process, Adapter: &component.Scope{},

@@ -3,7 +3,6 @@ package components
 import (
 	"iter"
 	"path"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Findings are what a factory has found out about the workflows of its file, under the fingerprint of each workflow. The factory of the
@@ -20,25 +20,27 @@ import (
 // Only successes are recorded. A step with an error is analysed again, so its error has the current line, and concerns no other workflow.
 // Findings are safe for concurrent use.
 type Findings struct {
-	mu    sync.Mutex
-	steps map[findingKey]finding // guarded by mu
+	mu sync.Mutex
+	// workflows has a finding for each component, in the order of the file. It is guarded by mu.
+	workflows map[findingKey][]finding
 }
 
-// findingKey identifies a step. The master builds the steps of a workflow with nodes: all without allNodes too.
+// findingKey identifies a workflow. The master builds the steps of a workflow with nodes: all without allNodes too.
 type findingKey struct {
 	workflow fingerprint
-	path     string
 	allNodes bool
 }
 
 // finding is what is known about one component of a workflow.
 type finding struct {
 	passed stage
-	// needs is valid after stageNeeds, inbox after stageInbox, intakes after stageIntakes, and traits after stageTraits.
+	// needs is valid after stageNeeds, inbox after stageInbox, intakes after stageIntakes, traits after stageTraits, and claims after
+	// stageClaims.
 	needs   []StepNeed
 	inbox   *fs.Inbox
 	intakes []files.Intake
 	traits  ports.Traits
+	claims  []*component.Claim
 }
 
 // stage is a set of the parts of an analysis.
@@ -54,31 +56,38 @@ const (
 	stageInbox
 	stageIntakes
 	stageTraits
+	stageClaims
+
+	// verdictStages have no result but their success.
+	verdictStages = stageCheck | stageCheckTogether | stageBuild | stageRehearse | stageSurvey
 )
 
-// Verdicts returns a copy with only digests and paths. Needs, inboxes and traits refer to the settings and the secrets of the factory that
+// Verdicts returns a copy with only digests and paths. The other results refer to the settings and the secrets of the factory that
 // made them. The receiver may be nil.
 func (f *Findings) Verdicts() *Findings {
-	verdicts := &Findings{steps: map[findingKey]finding{}}
+	verdicts := &Findings{workflows: map[findingKey][]finding{}}
 	if f == nil {
 		return verdicts
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for key, found := range f.steps {
-		verdicts.steps[key] = finding{passed: found.passed &^ (stageNeeds | stageInbox | stageIntakes | stageTraits)}
+	for key, steps := range f.workflows {
+		for _, found := range steps {
+			verdicts.workflows[key] = append(verdicts.workflows[key], finding{passed: found.passed & verdictStages})
+		}
 	}
 	return verdicts
 }
 
-// get returns the zero value for an unknown step. The receiver may be nil.
-func (f *Findings) get(key findingKey) finding {
-	if f == nil {
-		return finding{}
+// copyOf returns the findings about the components of a workflow, which are zero if it is unknown. The receiver may be nil.
+func (f *Findings) copyOf(key findingKey, components int) []finding {
+	found := make([]finding, components)
+	if f != nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		copy(found, f.workflows[key])
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.steps[key]
+	return found
 }
 
 // Work counts the expensive operations of factories.
@@ -87,6 +96,8 @@ type Work struct {
 	Checks, Builds atomic.Int64
 	// Trees counts the components that were parsed into steps, and Traits those whose traits were derived.
 	Trees, Traits atomic.Int64
+	// Declarations counts the steps whose declaration was derived.
+	Declarations atomic.Int64
 	// Lints counts the configurations that Benthos has checked, which includes parsing their mappings.
 	Lints atomic.Int64
 }
@@ -94,9 +105,15 @@ type Work struct {
 // recorder reads and writes the Findings of one factory. It is safe for concurrent use.
 type recorder struct {
 	own, earlier *Findings
-	// workflows has the workflow of each component. It lacks the on-errors of the channels and the adapter, which are analysed for each
+	// positions has the position of each component. It lacks the on-errors of the channels and the adapter, which are analysed for each
 	// file: the components that are built from that file have to know their SQL statements.
-	workflows map[componentKey]*analysedWorkflow
+	positions map[componentKey]position
+}
+
+// position is a component as an index into the specs of its workflow.
+type position struct {
+	workflow *analysedWorkflow
+	index    int
 }
 
 // componentKey identifies a component in one version of a file.
@@ -113,13 +130,14 @@ type analysedWorkflow struct {
 
 // newRecorder groups the components of a file, which may be nil, by their workflows.
 func newRecorder(a *analyzer, common fingerprint, specs iter.Seq[ports.Spec], earlier *Findings) *recorder {
-	r := &recorder{own: &Findings{steps: map[findingKey]finding{}}, earlier: earlier, workflows: map[componentKey]*analysedWorkflow{}}
+	r := &recorder{own: &Findings{workflows: map[findingKey][]finding{}}, earlier: earlier, positions: map[componentKey]position{}}
 	if specs == nil {
 		return r
 	}
 	byOwner := map[string][]ports.Spec{}
 	for spec := range specs {
-		byOwner[ownerOf(spec)] = append(byOwner[ownerOf(spec)], spec)
+		owner := ownerOf(spec)
+		byOwner[owner] = append(byOwner[owner], spec)
 	}
 	for owner, own := range byOwner {
 		channel := path.Dir(owner)
@@ -128,8 +146,8 @@ func newRecorder(a *analyzer, common fingerprint, specs iter.Seq[ports.Spec], ea
 			continue
 		}
 		w := &analysedWorkflow{own, sync.OnceValues(func() (fingerprint, bool) { return a.fingerprint(common, own, byOwner[channel], byOwner[adapter]) })}
-		for _, spec := range own {
-			r.workflows[componentKey{spec.Path, spec.Node}] = w
+		for i, spec := range own {
+			r.positions[componentKey{spec.Path, spec.Node}] = position{w, i}
 		}
 	}
 	return r
@@ -141,31 +159,30 @@ func ownerOf(spec ports.Spec) string { return path.Dir(spec.Path) }
 // isAsInFile reports whether a component belongs to a workflow of the file, and has only the fields that the fingerprint of that covers.
 // The engine sets others, such as MayStream.
 func (r *recorder) isAsInFile(spec ports.Spec) bool {
-	w := r.workflows[componentKey{spec.Path, spec.Node}]
-	return w != nil && slices.ContainsFunc(w.specs, func(own ports.Spec) bool { return treeKey(own) == treeKey(spec) })
+	at, has := r.positions[componentKey{spec.Path, spec.Node}]
+	return has && treeKey(at.workflow.specs[at.index]) == treeKey(spec)
 }
 
 // update changes the finding of a component, and returns it. Nothing is kept for a component without a fingerprint.
-func (r *recorder) update(spec ports.Spec, change func(*finding)) (found finding) {
-	w := r.workflows[componentKey{spec.Path, spec.Node}]
-	if w == nil {
-		return found
-	}
-	workflow, has := w.fingerprint()
+func (r *recorder) update(spec ports.Spec, change func(*finding)) finding {
+	at, has := r.positions[componentKey{spec.Path, spec.Node}]
 	if !has {
-		return found
+		return finding{}
 	}
-	key := findingKey{workflow, spec.Path, spec.AllNodes}
-	inherited := r.earlier.get(key)
+	workflow, has := at.workflow.fingerprint()
+	if !has {
+		return finding{}
+	}
+	key := findingKey{workflow, spec.AllNodes}
 	r.own.mu.Lock()
 	defer r.own.mu.Unlock()
-	found, known := r.own.steps[key]
+	steps, known := r.own.workflows[key]
 	if !known {
-		found = inherited
+		steps = r.earlier.copyOf(key, len(at.workflow.specs))
+		r.own.workflows[key] = steps
 	}
-	change(&found)
-	r.own.steps[key] = found
-	return found
+	change(&steps[at.index])
+	return steps[at.index]
 }
 
 // lookup returns the finding of a component, and whether that has passed a stage.

@@ -139,6 +139,7 @@ func (in *installation) analyse(known *components.Findings) *analysis {
 
 func TestKnownFindingsEqualFreshOnes(t *testing.T) {
 	const all = 12
+	const rival = `    - {id: rival, consumer: {sql: {url: "postgres://127.0.0.1/shop", table: orders, key: id, where: done_at is null}}, producer: {drop: {}}}`
 	for name, c := range map[string]struct {
 		change func(*installation)
 		// checks is the number of steps that are checked again.
@@ -162,6 +163,7 @@ func TestKnownFindingsEqualFreshOnes(t *testing.T) {
 		"setting":            {change: func(in *installation) { in.replace("id: key\n", "id: key\n      message-id: this.(\n") }, checks: 2, fault: "message-id"},
 		"path of an earlier": {change: func(in *installation) { in.replace("/certificate", "/key") }, checks: 2, fault: "belongs to a/c/key"},
 		"path of a later":    {change: func(in *installation) { in.replace("path: /key", "path: /imported") }, checks: 3, fault: "belongs to a/c/key"},
+		"rival":              {change: func(in *installation) { in.text += rival }, checks: 2, fault: "a/c/table/consumer has the same"},
 		"own table":          {change: func(in *installation) { in.replace("update copies", "update orders") }, checks: 2, fault: "updates its own table"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -109,6 +109,7 @@ var kinds = map[profiler.Kind]struct {
 type registry struct {
 	component.Registry
 	native  native.Types
+	global  globalTypes
 	runtime *benthos.Runtime
 	// external has the components that are not built in.
 	external []component.Definition
@@ -154,7 +155,7 @@ func (r *registry) fill(extra *component.Registry) (faults []error) {
 		r.builtinNames[spec.Name] = true
 		switch {
 		case r.isExternal(&spec):
-		case isBenthosPlugin(spec):
+		case r.global.replace(&spec):
 			r.benthosPlugins[typeKey{spec.Kind, spec.Name}] = true
 		default:
 			if err := r.Register(definition); err != nil {

@@ -54,8 +54,13 @@ func collide(a, b *component.Claim) bool {
 	if a == nil || b == nil || a.Kind != b.Kind {
 		return false
 	}
-	common := func(these, those []string) int {
-		return len(slices.DeleteFunc(slices.Clone(these), func(text string) bool { return !slices.Contains(those, text) }))
+	common := func(these, those []string) (n int) {
+		for _, text := range these {
+			if slices.Contains(those, text) {
+				n++
+			}
+		}
+		return n
 	}
 	samePlace := common(a.Names, b.Names) > 0 && common(serversOf(a), serversOf(b)) > 0
 	oneIncludesOther := common(a.Conditions, b.Conditions) == len(a.Conditions) || common(b.Conditions, a.Conditions) == len(b.Conditions)
@@ -67,26 +72,40 @@ const adviceOnRivals = "so each would miss or repeat messages; use one workflow 
 // rivals reports each step whose claim collides with that of an earlier one. The components with the changed paths count as the latest, so
 // that a deployment gets the error in its own file.
 func (a *analyzer) rivals(specs iter.Seq[ports.Spec], changed map[string]bool) (faults []error) {
-	var steps, ofChanged []*steptree.Step
+	type claimant struct {
+		*steptree.Step
+		claim *component.Claim
+	}
+	var all, ofChanged []claimant
 	for spec := range specs {
+		list := &all
 		if changed[spec.Path] {
-			ofChanged = append(ofChanged, a.tree(spec).Leaves()...)
-		} else {
-			steps = append(steps, a.tree(spec).Leaves()...)
+			list = &ofChanged
+		}
+		for i, claim := range a.claims(spec) {
+			if claim != nil {
+				*list = append(*list, claimant{a.tree(spec).Leaves()[i], claim})
+			}
 		}
 	}
-	var claims []*component.Claim
-	var owners []string
-	for _, s := range append(steps, ofChanged...) {
-		own := a.declared(s).Claim
-		if own == nil {
-			continue
+	all = append(all, ofChanged...)
+	for n, s := range all {
+		if i := slices.IndexFunc(all[:n], func(other claimant) bool { return collide(s.claim, other.claim) }); i >= 0 {
+			advice := cmp.Or(s.claim.Advice, adviceOnRivals+s.claim.Option)
+			faults = append(faults, s.Fault(s.Node.Line, "%s has the same %s, %s", all[i].Path, s.claim.Kind, advice))
 		}
-		if i := slices.IndexFunc(claims, func(other *component.Claim) bool { return collide(own, other) }); i >= 0 {
-			advice := cmp.Or(own.Advice, adviceOnRivals+own.Option)
-			faults = append(faults, s.Fault(s.Node.Line, "%s has the same %s, %s", owners[i], own.Kind, advice))
-		}
-		claims, owners = append(claims, own), append(owners, s.Path)
 	}
 	return faults
+}
+
+// claims returns that of each leaf of a component, which may be nil.
+func (a *analyzer) claims(spec ports.Spec) (claims []*component.Claim) {
+	if known, has := a.findings.lookup(spec, stageClaims); has {
+		return known.claims
+	}
+	for _, s := range a.tree(spec).Leaves() {
+		claims = append(claims, a.declared(s).Claim)
+	}
+	a.findings.update(spec, func(found *finding) { found.passed, found.claims = found.passed|stageClaims, claims })
+	return claims
 }

@@ -8,6 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -212,6 +215,46 @@ func TestDeploymentParsesTheOwnFileOnlyAfterAnEdit(t *testing.T) {
 	out, err := e.client.Deploy(t.Context(), &controlv1.DeployRequest{Previous: true})
 	if parses := e.ownFile.Parses() - atStart - 1; err != nil || out.Fault != "" || parses != 2 {
 		t.Errorf("the deployment of another release has made %d parses, want two of that release, to stage and to check it: %v, %v", parses, out, err)
+	}
+}
+
+// costOfDeployment returns the least that one of three deployments adds to a counter. The node also works in the background.
+func costOfDeployment(t *testing.T, workflows int, counter func(*estate) int64) int64 {
+	t.Helper()
+	e := newEstate(t, workflows)
+	e.write("config/bootstrap.properties", "node.id=n1\ndata.dir=data\nadapter.config=adapter.yaml\nadapter.deploy=true\nconnection.test.interval=0\n")
+	defer e.start()()
+	var costs []int64
+	for version := 2; version <= 4; version++ {
+		before := counter(e)
+		e.deploy(version)
+		costs = append(costs, counter(e)-before)
+	}
+	return slices.Min(costs)
+}
+
+func TestDeploymentDerivesOnlyTheScheduleOfAnUnchangedWorkflow(t *testing.T) {
+	const unchanged = 24
+	declarations := func(e *estate) int64 { return e.work.Declarations.Load() }
+	if more := costOfDeployment(t, 1+unchanged, declarations) - costOfDeployment(t, 1, declarations); more > unchanged {
+		t.Errorf("a deployment derives %d declarations for %d unchanged workflows, want one for each consumer", more, unchanged)
+	}
+}
+
+// Garbage causes collections of the whole heap, which are the largest part of a deployment among many workflows. The test must not
+// run in parallel.
+func TestDeploymentAllocatesLittleForAnUnchangedWorkflow(t *testing.T) {
+	const few, many, most = 10, 60, 290 << 10
+	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("under the race detector, pools drop their items")
+	}
+	allocated := func(*estate) int64 {
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int64(stats.TotalAlloc)
+	}
+	if each := (costOfDeployment(t, many, allocated) - costOfDeployment(t, few, allocated)) / (many - few); each > most {
+		t.Errorf("a deployment allocates %d bytes for each unchanged workflow, want at most %d", each, most)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -269,12 +270,12 @@ func (e *engine) checkReload(ctx context.Context, dryRun bool, old, cfg *spec.Co
 
 // keptSteps returns the components of a file that an earlier version has too.
 func keptSteps(old, cfg *spec.Config) (kept []ports.Spec) {
-	before := map[string]ports.Spec{}
+	before := map[string]*yaml.Node{}
 	for s := range old.Specs {
-		before[s.Path] = s
+		before[s.Path] = s.Node
 	}
 	for s := range cfg.Specs {
-		if spec.Equal(before[s.Path].Node, s.Node) {
+		if spec.Equal(before[s.Path], s.Node) {
 			kept = append(kept, s)
 		}
 	}

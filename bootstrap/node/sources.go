@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,8 +28,8 @@ type sources struct {
 	schedules map[string]component.Schedule
 	// addresses are those that the consumers listen on.
 	addresses []string
-	// workMap is read-only.
-	workMap *controlv1.ShowMapResponse
+	// workMap makes the map at the first call. The result is read-only.
+	workMap func() *controlv1.ShowMapResponse
 	// volatile warns of acknowledged messages and of state that are only in memory.
 	volatile []warning.Warning
 	// clashes are the consumers that can take the same file.
@@ -46,7 +47,7 @@ func (s *assembly) surveySources(cfg *spec.Config, factory *components.Factory) 
 	}
 	s.sources.Store(&sources{
 		config: cfg, factory: factory, clashes: s.clashesOf(cfg, factory),
-		addresses: factory.Addresses(s.ownPart(cfg).Specs), workMap: mapOf(cfg, factory),
+		addresses: factory.Addresses(s.ownPart(cfg).Specs), workMap: sync.OnceValue(func() *controlv1.ShowMapResponse { return mapOf(cfg, factory) }),
 		schedules: schedulesOf(cfg, factory), volatile: warning.VolatileMirror.Each(volatile), inboxes: factory.Inboxes(s.ownPart(cfg).Specs),
 	})
 }

@@ -183,7 +183,7 @@ func (d *diagnosis) findWorkflows(ctx context.Context, factory *components.Facto
 
 // examine returns the errors of some components. runsHere is false for those that a worker leaves to the cluster.
 func (d *diagnosis) examine(ctx context.Context, factory *components.Factory, steps []ports.Spec, runsHere bool) error {
-	if err := spec.CheckSteps(factory, steps); err != nil || !d.builds || !runsHere {
+	if err := spec.CheckSteps(factory, slices.Values(steps)); err != nil || !d.builds || !runsHere {
 		return err
 	}
 	return errors.Join(factory.Build(ctx, slices.Values(steps))...)

@@ -75,5 +75,5 @@ func (b mapBuilder) link(l *controlv1.MapLink) {
 }
 
 func (d describer) Map(*controlv1.ShowMapRequest) (*controlv1.ShowMapResponse, error) {
-	return proto.CloneOf(d.assembly.sources.Load().workMap), nil
+	return proto.CloneOf(d.assembly.sources.Load().workMap()), nil
 }

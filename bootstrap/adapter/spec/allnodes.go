@@ -41,13 +41,23 @@ func (c *Config) ForAllNodes() *Config {
 	part := *c
 	part.Channels, part.OnError = nil, nil
 	for _, channel := range c.Channels {
-		channel.Workflows = slices.DeleteFunc(slices.Clone(channel.Workflows), func(w WorkflowConfig) bool { return !w.AllNodes })
+		channel.Workflows = filtered(channel.Workflows, func(w *WorkflowConfig) bool { return w.AllNodes })
 		if len(channel.Workflows) > 0 {
 			channel.OnError = channel.OnError.withAllNodes(true)
 			part.Channels, part.OnError = append(part.Channels, channel), c.OnError.withAllNodes(true)
 		}
 	}
 	return &part
+}
+
+// filtered returns a new list of the workflows to keep. It copies no others, because a WorkflowConfig is large.
+func filtered(workflows []WorkflowConfig, keep func(*WorkflowConfig) bool) (kept []WorkflowConfig) {
+	for i := range workflows {
+		if keep(&workflows[i]) {
+			kept = append(kept, workflows[i])
+		}
+	}
+	return kept
 }
 
 // ForMaster returns the file as the master runs it. A workflow with nodes: all is there only for retries of its failed messages. They

@@ -245,7 +245,7 @@ func check(cfg *Config, factory ports.Factory, complete bool) error {
 		}
 	}
 	// The doorkeepers come first, so that no other workflow takes their paths.
-	faults = append(faults, CheckSteps(factory, slices.AppendSeq(doorkeepers, cfg.Specs)))
+	faults = append(faults, CheckSteps(factory, slices.Values(doorkeepers)), CheckSteps(factory, cfg.Specs))
 	if errors.Join(faults...) != nil {
 		return errors.Join(faults...)
 	}
@@ -284,19 +284,24 @@ func (c *Config) Specs(yield func(ports.Spec) bool) {
 	visit(false, c.OnError.Steps()...)
 	for _, channel := range c.Channels {
 		visit(false, channel.OnError.Steps()...)
-		for _, w := range channel.Workflows {
+		for i := range channel.Workflows {
+			w := &channel.Workflows[i]
 			if w.Unbuilt != nil {
 				continue
 			}
 			visit(false, w.Consumer)
-			visit(true, w.Steps()...)
+			for k := range w.Services {
+				visit(true, w.Services[k].Spec)
+			}
+			visit(true, w.Producer)
 			visit(false, w.OnError.Steps()...)
 		}
 	}
 }
 
 // Steps returns the services and the producer.
-func (c *WorkflowConfig) Steps() (steps []ports.Spec) {
+func (c *WorkflowConfig) Steps() []ports.Spec {
+	steps := make([]ports.Spec, 0, len(c.Services)+1)
 	for _, s := range c.Services {
 		steps = append(steps, s.Spec)
 	}

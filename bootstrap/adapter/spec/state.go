@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -20,26 +21,36 @@ func (c *WorkflowConfig) KeepsState(traits func(ports.Spec) ports.Traits, handle
 	case c.Consumer.MessageID != nil && c.Consumer.Node != nil && traits(c.Consumer).Aliases:
 		return "message-id with the consumer " + c.Consumer.Type
 	}
-	steps := append([]ports.Spec{c.Consumer}, c.Steps()...)
-	for _, h := range handlers {
-		steps = append(steps, h.Steps()...)
+	for s := range c.withHandlers(handlers) {
+		if s.Node != nil && s.Type != "" && traits(*s).KeepsState {
+			return fmt.Sprintf("the %s %s", s.Kind, s.Type)
+		}
 	}
-	i := slices.IndexFunc(steps, func(s ports.Spec) bool { return s.Node != nil && s.Type != "" && traits(s).KeepsState })
-	if i < 0 {
-		return ""
+	return ""
+}
+
+// withHandlers yields the consumer, the services and the producer, and then the steps of the on-errors.
+func (c *WorkflowConfig) withHandlers(handlers []*ErrorHandler) iter.Seq[*ports.Spec] {
+	return func(yield func(*ports.Spec) bool) {
+		more := yield(&c.Consumer)
+		for i := range c.Services {
+			more = more && yield(&c.Services[i].Spec)
+		}
+		more = more && yield(&c.Producer)
+		for _, h := range handlers {
+			steps := h.Steps()
+			for i := range steps {
+				more = more && yield(&steps[i])
+			}
+		}
 	}
-	return fmt.Sprintf("the %s %s", steps[i].Kind, steps[i].Type)
 }
 
 // Counters returns the sorted names of those that the services of the workflow and of its on-errors use. handlers are as for KeepsState.
 func (c *WorkflowConfig) Counters(factory ports.Factory, handlers ...*ErrorHandler) (names []string) {
-	steps := c.Steps()
-	for _, h := range handlers {
-		steps = append(steps, h.Steps()...)
-	}
-	for _, s := range steps {
-		if s.Kind == profiler.KindService && s.Node != nil && s.Type != "" && traitsOf(factory, s).KeepsState {
-			names = append(names, factory.Inspect(s).Conduct.Counters...)
+	for s := range c.withHandlers(handlers) {
+		if s.Kind == profiler.KindService && s.Node != nil && s.Type != "" && traitsOf(factory, *s).KeepsState {
+			names = append(names, factory.Inspect(*s).Conduct.Counters...)
 		}
 	}
 	slices.Sort(names)

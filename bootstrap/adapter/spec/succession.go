@@ -39,7 +39,8 @@ func pair(before, after *Config, further ...func(Succession) bool) (all []Succes
 			i := slices.IndexFunc(next, func(other *WorkflowConfig) bool { return same(Succession{Before: w, After: other}) })
 			if i >= 0 {
 				all = append(all, Succession{w, next[i]})
-				next = slices.Delete(next, i, i+1)
+				copy(next[1:], next[:i]) // unlike slices.Delete, it moves nothing while the order is unchanged
+				next = next[1:]
 			}
 			return i >= 0
 		})

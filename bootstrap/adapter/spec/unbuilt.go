@@ -2,6 +2,7 @@ package spec
 
 import (
 	"errors"
+	"iter"
 	"slices"
 	"strconv"
 
@@ -64,13 +65,15 @@ func (c *Config) Whole() *Config {
 	return c
 }
 
-// Buildable returns the file without the workflows that have Unbuilt.
+// Buildable returns the file without the workflows that have Unbuilt. The result is read-only.
 func (c *Config) Buildable() *Config {
 	part := *c
 	part.Channels = slices.Clone(c.Channels)
 	for i := range part.Channels {
 		channel := &part.Channels[i]
-		channel.Workflows = slices.DeleteFunc(slices.Clone(channel.Workflows), func(w WorkflowConfig) bool { return w.Unbuilt != nil })
+		if slices.ContainsFunc(channel.Workflows, func(w WorkflowConfig) bool { return w.Unbuilt != nil }) {
+			channel.Workflows = filtered(channel.Workflows, func(w *WorkflowConfig) bool { return w.Unbuilt == nil })
+		}
 	}
 	return &part
 }
@@ -193,9 +196,9 @@ func (r *reader) leaveToCheck(w *WorkflowConfig, v values, began progress, http 
 }
 
 // CheckSteps is Check for components that are taken out of their file.
-func CheckSteps(factory ports.Factory, steps []ports.Spec) error {
+func CheckSteps(factory ports.Factory, steps iter.Seq[ports.Spec]) error {
 	var faults []error
-	for _, step := range steps {
+	for step := range steps {
 		found, err := checkSpec(factory, step)
 		faults = append(append(faults, found...), err)
 	}

@@ -48,10 +48,10 @@ func (r *Runtime) walk(kind Kind, visit func(name string, view *service.ConfigVi
 	})
 }
 
-// IsGlobal reports whether Benthos, or a package of the program, has registered a type globally.
-func IsGlobal(kind Kind, name string) (found bool) {
-	walkEnvironment(service.GlobalEnvironment(), kind, func(other string, _ *service.ConfigView) { found = found || other == name })
-	return found
+// GlobalNames returns the types that Benthos, or a package of the program, has registered globally.
+func GlobalNames(kind Kind) (names []string) {
+	walkEnvironment(service.GlobalEnvironment(), kind, func(name string, _ *service.ConfigView) { names = append(names, name) })
+	return names
 }
 
 func walkEnvironment(environment *service.Environment, kind Kind, visit func(name string, view *service.ConfigView)) {

@@ -201,8 +201,9 @@ func unresolvedRoots(cfg *spec.Config) map[string]reference {
 	return found
 }
 
+// hasVariable is false for a node that has only interpolations.
 func hasVariable(node *yaml.Node) bool {
-	return strings.Contains(node.Value, "${") || slices.ContainsFunc(node.Content, hasVariable)
+	return strings.Count(node.Value, "${") > strings.Count(node.Value, "${!") || slices.ContainsFunc(node.Content, hasVariable)
 }
 
 func eachComponent(cfg *spec.Config, see func(name string, node *yaml.Node)) {

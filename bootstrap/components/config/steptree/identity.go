@@ -151,7 +151,7 @@ func target(node *yaml.Node) []string {
 func options(node *yaml.Node, keys []string) (values []string) {
 	for key, value := range document.Pairs(node) {
 		if slices.Contains(keys, key.Value) {
-			values = append(values, urlLogin.ReplaceAllString(text(value), "//"))
+			values = append(values, withoutLogin(text(value)))
 		}
 	}
 	for _, child := range node.Content {
@@ -159,6 +159,13 @@ func options(node *yaml.Node, keys []string) (values []string) {
 	}
 	slices.Sort(values)
 	return values
+}
+
+func withoutLogin(text string) string {
+	if !strings.Contains(text, "@") { // most texts, and the search is slow
+		return text
+	}
+	return urlLogin.ReplaceAllString(text, "//")
 }
 
 // text returns a value regardless of its layout.
