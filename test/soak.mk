@@ -54,6 +54,7 @@ measure = UNDERSTUDY_DIST=$(CURDIR)/dist UNDERSTUDY_NETNS=1 UNDERSTUDY_CONNECTOR
 begin-figures = mkdir -p dist && printf 'version: %s\ncores: %s\nrounds: %s\n' $(VERSION) $$(nproc) $(ROUNDS) > dist/figures.txt
 WORKFLOWS ?= 300
 measure-installation = $(call measure,./test/e2e/installation,Installation,1,-timeout=0 -workflows=$(WORKFLOWS))
+measure-state = $(call measure,./test/e2e,OrderBy|LargeState,1,-timeout=0)
 measure-jobs = $(call measure,./test/e2e/jobs,.,1,-timeout=0 -count=3)
 JOB_TOOLS := node jq xsltproc xmllint gpg
 .PHONY: figures
@@ -67,6 +68,7 @@ figures: dist servers $(KAFKA) ## as root on an idle machine: measure for about 
 	$(call measure,./test/e2e/connectors,Kafka$$/pool=1,1,-messages=50000)
 	$(call measure,./test/e2e,TakeoverToOutput/^crash(-500-workflows|-100000-failed|-20000-waiting)?$$,1,-takeovers=$(ROUNDS))
 	$(call measure,./test/e2e/netns,$(CRASH_FIGURES),$(ROUNDS))
+	$(measure-state)
 	$(measure-jobs)
 	$(measure-installation)
 	@# These mostly wait for timeouts, so they run side by side. The last step reports a missing result.
@@ -86,6 +88,12 @@ figures-installation: dist ## on an idle machine with PostgreSQL and sshd: only 
 	@$(begin-figures)
 	$(measure-installation)
 	go run ./test/e2e/figures -only installation dist/figures.txt docs/reference/performance.md
+
+.PHONY: figures-state
+figures-state: dist ## on an idle machine: only order-by and the table of large state
+	@$(begin-figures)
+	$(measure-state)
+	go run ./test/e2e/figures -only state dist/figures.txt docs/reference/performance.md
 
 N ?= 1000000
 SEED ?= 0
