@@ -109,7 +109,7 @@ func (in *installation) measure() {
 	in.measureIdleness(master)
 	in.b.ReportMetric(float64(in.work.connections()), "connections")
 	in.measureRequests()
-	in.measureDeployment(master)
+	in.measureDeployments(master)
 	in.measureTakeovers()
 	must(in.b, in.cluster.Stop(within(in.b)))
 }
@@ -198,10 +198,21 @@ func (in *installation) measureRequests() {
 	in.report("p99-ms", times[len(times)*99/100])
 }
 
-// measureDeployment changes one workflow, and sends requests meanwhile.
-func (in *installation) measureDeployment(master *cluster.Node) {
-	must(in.b, os.WriteFile(master.ConfigFile("adapter.yaml"), []byte(in.work.adapter(2)), 0o644))
-	var took, longest time.Duration
+// measureDeployments reports the median and the longest of five, and the longest request during any of them.
+func (in *installation) measureDeployments(master *cluster.Node) {
+	times, requests := make([]time.Duration, 5), make([]time.Duration, 5)
+	for i := range times {
+		times[i], requests[i] = in.deploy(master, i+2)
+	}
+	slices.Sort(times)
+	in.report("deploy-ms", times[len(times)/2])
+	in.report("longest-deploy-ms", slices.Max(times))
+	in.report("request-in-deploy-ms", slices.Max(requests))
+}
+
+// deploy changes one workflow to a version, and sends requests meanwhile. longest is the time of the slowest request.
+func (in *installation) deploy(master *cluster.Node, version int) (took, longest time.Duration) {
+	must(in.b, os.WriteFile(master.ConfigFile("adapter.yaml"), []byte(in.work.adapter(version)), 0o644))
 	ctx, deployed := within(in.b), make(chan error, 1)
 	go func() {
 		began := time.Now()
@@ -214,9 +225,7 @@ func (in *installation) measureDeployment(master *cluster.Node) {
 		select {
 		case err := <-deployed:
 			must(in.b, err)
-			in.report("deploy-ms", took)
-			in.report("request-in-deploy-ms", longest)
-			return
+			return took, longest
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
