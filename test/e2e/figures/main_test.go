@@ -46,7 +46,7 @@ func TestOnlyOneBlock(t *testing.T) {
 }
 
 func TestPagesHaveTheirBlocks(t *testing.T) {
-	for page, want := range map[string]string{"README.md": "summary", "docs/reference/performance.md": "machine crash lost rates jobs installation"} {
+	for page, want := range map[string]string{"README.md": "summary", "docs/reference/performance.md": "machine crash lost rates jobs installation state"} {
 		text, err := os.ReadFile("../../../" + page)
 		var names []string
 		for _, block := range marked.FindAllStringSubmatch(string(text), -1) {
