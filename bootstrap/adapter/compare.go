@@ -98,14 +98,15 @@ func (b *builder) fingerprint(w *spec.WorkflowConfig) *fingerprint {
 	}
 	steps := len(w.Services) + 2
 	f := &fingerprint{steps: make([]stepFingerprint, 0, steps), nodes: make([]*yaml.Node, 0, steps)}
-	add := func(s ports.Spec, checkpoint, hasID bool) {
-		f.steps, f.nodes = append(f.steps, stepFingerprint{s.ID, s.Type, b.traits(s), checkpoint, hasID}), append(f.nodes, s.Node)
+	add := func(s spec.ServiceConfig) {
+		f.steps = append(f.steps, stepFingerprint{id: s.ID, typ: s.Type, traits: b.traits(s.Spec), checkpoint: s.Checkpoint, hasID: s.HasID})
+		f.nodes = append(f.nodes, s.Node)
 	}
-	add(w.Consumer, false, false)
+	add(spec.ServiceConfig{Spec: w.Consumer})
 	for _, s := range w.Services {
-		add(s.Spec, s.Checkpoint, s.HasID)
+		add(s)
 	}
-	add(w.Producer, false, false)
+	add(spec.ServiceConfig{Spec: w.Producer})
 	out.WriteString(b.handlerText(w.OnError))
 	f.settings = out.String()
 	return f
