@@ -1,6 +1,9 @@
 package generated_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestFindings keeps the shrunk scenarios of the faults that the generator has found, because the scenario of a seed changes with the generator.
 func TestFindings(t *testing.T) {
@@ -88,6 +91,22 @@ func TestFindings(t *testing.T) {
 			source: "request", steps: []step{{kind: write, name: "s1"}, {kind: write, name: "s2"}}, producer: "one", onError: "source",
 			options: []string{holdsUnsure}, faults: []fault{{"s2", 1, refusal}},
 		},
+		"the retry of an unfrozen message gives new results to the handler": {
+			source: "queue", steps: []step{{kind: clock, name: "s1"}}, producer: "one", onError: "handler",
+			options: []string{ignoresKeys, holdsUnsure}, faults: []fault{{"out1", 1, lostResponse}, {"out1", 2, refusal}},
+		},
+		"the retry of an unfrozen message fails before the producer that may have it": {
+			source: "queue", steps: []step{{kind: lookup, name: "s1"}}, producer: "one", onError: "handler",
+			options: []string{holdsUnsure}, faults: []fault{{"out1", 1, lostResponse}, {"s1", 2, refusal}},
+		},
+		"the retry of an unfrozen message gives new results to the handler after a confirmation that was not recorded": {
+			source: "queue", steps: []step{{kind: lookup, name: "s1"}, {kind: clock, name: "s2"}}, producer: "one", onError: "handler",
+			options: []string{ignoresKeys, holdsUnsure}, faults: []fault{{mirrorCalls, 6, crashBefore}, {"out1", 2, refusal}},
+		},
+		"the retry of a frozen message gives its first results to the handler": {
+			source: "queue", steps: []step{{kind: clock, name: "s1"}}, producer: "all", onError: "handler",
+			options: []string{ignoresKeys, holdsUnsure}, faults: []fault{{"out1", 1, lostResponse}, {"out1", 2, refusal}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if w := play(t, s); w.violation != nil || w.refusal != nil {
@@ -115,6 +134,34 @@ func TestRepeatCompletesItsRequest(t *testing.T) {
 			}
 			if calls := w.servers.calls[s.faults[0].at]; calls != 3 {
 				t.Errorf("%d calls for two lines and one outage: %s", calls, w.report())
+			}
+		})
+	}
+}
+
+// The judge accepts other results at the handler only after the retry of an unfrozen message whose write is in doubt.
+func TestJudgeLimitsSupersededWrites(t *testing.T) {
+	at := func(receiver, result string, retries int64) arrival {
+		d := document{Path: rootPath, Facts: map[string]string{"s1@" + rootPath: result}}
+		return arrival{document: d, receiver: receiver, isNew: true, retries: retries}
+	}
+	inDoubt, confirmed, handled := at("out1", "old", 0), at("out1", "old", 0), at(handler, "new", 1)
+	confirmed.confirmed = true
+	for name, c := range map[string]struct {
+		producer  string
+		arrivals  []arrival
+		objection string
+	}{
+		"frozen message":       {"all", []arrival{inDoubt, handled}, "has two results"},
+		"no retry":             {"one", []arrival{inDoubt, at(handler, "new", 0)}, "has two results"},
+		"confirmed write":      {"one", []arrival{confirmed, handled}, "has two results"},
+		"write after handler":  {"one", []arrival{at(handler, "old", 0), at("out1", "new", 1)}, "has two results"},
+		"retry with a new key": {"one", []arrival{inDoubt, at("out1", "new", 1), handled}, "twice"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := scenario{steps: []step{{kind: clock, name: "s1"}}, producer: c.producer, onError: "handler"}
+			if err := judge(s, c.arrivals); err == nil || !strings.Contains(err.Error(), c.objection) {
+				t.Errorf("got %v; want an objection with %q", err, c.objection)
 			}
 		})
 	}

@@ -23,10 +23,19 @@ type verdict struct {
 // judge requires that each receiver holds each write once, and that all writes stem from one result of each step.
 func judge(s scenario, arrivals []arrival) error {
 	v := &verdict{facts: map[string]string{}, held: map[booking]arrival{}}
-	for _, a := range arrivals {
-		if a.isNew {
-			v.add(a)
+	var superseded []booking
+	for i, a := range arrivals {
+		if !a.isNew {
+			continue
 		}
+		if s.isSuperseded(a, arrivals[i+1:]) {
+			superseded = append(superseded, booking{a.receiver, a.Path})
+			a.Facts = nil
+		}
+		v.add(a)
+	}
+	for _, b := range superseded { // add has checked that the receiver holds it only once
+		delete(v.held, b)
 	}
 	paths := s.roots()
 	for _, top := range s.steps {
@@ -37,6 +46,15 @@ func judge(s scenario, arrivals []arrival) error {
 		v.failf("%s should not have %s", b.receiver, b.path)
 	}
 	return errors.Join(v.faults...)
+}
+
+// isSuperseded reports whether a write in doubt is from an unfrozen message that an operator has retried, and that has then failed to the
+// handler. By second-attempts.md that retry begins at the start, so it has new results and can fail at any step. The verdict follows the retry.
+func (s scenario) isSuperseded(a arrival, later []arrival) bool {
+	return s.staysUnfrozen(a) && slices.ContainsFunc(later, func(next arrival) bool {
+		isInDoubt := !a.confirmed || next.term != a.term // the master may have failed before the record of the confirmation
+		return isInDoubt && next.receiver == handler && next.Path == a.Path && next.retries > a.retries
+	})
 }
 
 func (v *verdict) failf(format string, args ...any) {
