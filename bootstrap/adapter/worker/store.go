@@ -5,9 +5,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
 
@@ -68,6 +70,17 @@ func (t *Term) asOriginal(f ports.Failed) ports.Failed {
 		f.Payload, f.Step = original, ""
 	}
 	return f
+}
+
+// restoreDiverted gives a record the original if a retry has begun with that, and was interrupted at an on-error before any service had
+// finished. No change leads an entry back to the start, so the entry still has the results of the attempt before the retry.
+func (t *Term) restoreDiverted(r *flow.Record) {
+	if t.notes.get(record.DivertedNote, r.MessageID) == "" {
+		return
+	}
+	if f := t.asOriginal(r.Failed()); f.Step != r.Step {
+		r.Replace(f.Step, f.Payload)
+	}
 }
 
 // ForRetry returns a failed message with its revision in the payload. Whatever the retry records then has that too.

@@ -222,12 +222,14 @@ func (t *task) begin() bool {
 		}
 		t.start(flow.Retried(policy, t.record, t.payload, table.Splits(t.id), t.retry.Order, t.source.settle != nil))
 	case t.delivery == nil:
+		t.loop.term.restoreDiverted(t.record)
 		t.start(flow.Replayed(policy, t.record, t.payload, table.Splits(t.id)))
 	case t.rejectIfReused(): // the first message may have failed since the feeder has asked
 		return false
 	default:
 		known := t.claim.Admit(t.loop.Workflow.Config.ID, t.sender.tag)
 		if known.Continues() {
+			t.loop.term.restoreDiverted(&known.Record)
 			t.record = new(known.Record)
 		}
 		t.start(flow.Delivered(policy, t.arrival(), t.payload, &known))

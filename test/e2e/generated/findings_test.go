@@ -103,6 +103,10 @@ func TestFindings(t *testing.T) {
 			source: "queue", steps: []step{{kind: lookup, name: "s1"}, {kind: clock, name: "s2"}}, producer: "one", onError: "handler",
 			options: []string{ignoresKeys, holdsUnsure}, faults: []fault{{mirrorCalls, 6, crashBefore}, {"out1", 2, refusal}},
 		},
+		"a repeated handler gets the original if a retry has failed in the first service": {
+			source: "queue", steps: []step{{kind: lookup, name: "s1"}}, producer: "one", onError: "handler",
+			options: []string{holdsUnsure}, faults: []fault{{"out1", 1, lostResponse}, {"s1", 2, refusal}, {handler, 1, crashAfter}},
+		},
 		"the retry of a frozen message gives its first results to the handler": {
 			source: "queue", steps: []step{{kind: clock, name: "s1"}}, producer: "all", onError: "handler",
 			options: []string{ignoresKeys, holdsUnsure}, faults: []fault{{"out1", 1, lostResponse}, {"out1", 2, refusal}},
