@@ -218,8 +218,13 @@ func (t *trail) push(e event) {
 // Add implements ports.Trail.
 func (t *trail) Add(from ports.Event) {
 	e := event{kind: from.Kind, step: from.Step, parts: uint32(from.Parts), duplicate: from.Duplicate, rebuilt: from.Rebuilt}
-	if e.at = t.subject.Received.UnixNano(); e.kind != ports.EventReceived {
+	switch {
+	case e.kind == ports.EventReceived:
+		e.at = t.subject.Received.UnixNano()
+	case from.At.IsZero():
 		e.at = t.opened.UnixNano() + int64(time.Since(t.opened))
+	default:
+		e.at = t.opened.UnixNano() + int64(from.At.Sub(t.opened))
 	}
 	if from.Err != nil || from.Related != "" || from.Detail != "" {
 		e.rare = &rareFields{related: from.Related, members: from.Members, detail: t.history.safe(from.Detail, redact.MaxError)}

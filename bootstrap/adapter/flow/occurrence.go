@@ -82,7 +82,7 @@ func (p *Policy) Identify(r *Reception, facts Facts) Basis {
 	case repeat && r.Earlier.Occurrence != "": // even if its sender has put a new time into it
 		e.Occurrence = r.Earlier.Occurrence
 	case r.Digest == "", r.Amendable, r.Digest == ports.AnyContent && !facts.Unmirrored: // only a mirror can tell a repeat from a reused id
-		e.Occurrence = ports.DigestOf(r.Cluster, r.Content().String()).String()
+		e.Occurrence = occurrenceOfContent(r.Cluster, r.Content())
 	default:
 		e.Occurrence = ports.DigestOf(r.Cluster, r.Digest).String()
 	}
@@ -94,4 +94,8 @@ func (p *Policy) Identify(r *Reception, facts Facts) Basis {
 	}
 	b.Exact = r.Chosen && !repeat && !facts.Unmirrored && !r.Redelivered
 	return b
+}
+
+func occurrenceOfContent(cluster string, content ports.Digest) string {
+	return ports.DigestOf(cluster, content.String()).String()
 }

@@ -27,6 +27,8 @@ type Pace struct {
 	LooksAhead bool
 	// ServesAhead: messages go to the producer one at a time, but may pass their services before earlier ones have their outcomes.
 	ServesAhead bool
+	// Runs: the messages of a backlog may be the records of a run; see run.go.
+	Runs bool
 	// Obstacle is why messages go to the producer one at a time; "" if they do not. Step is the step that it describes, if any.
 	Step, Obstacle string
 }
@@ -43,6 +45,8 @@ type Conditions struct {
 	SomeRecognise bool
 	// Disjoint says that the lookups read nothing that the workflow writes.
 	Disjoint bool
+	// TakesRuns is that of ports.Ledger.
+	TakesRuns bool
 }
 
 // Pace returns the pace at this moment.
@@ -69,6 +73,7 @@ func (p *Policy) Pace(c Conditions) Pace {
 		pace.Step, pace.Obstacle = p.Consumer, "cannot deliver a message again, and there is no mirror"
 	case pace.Groups && lookup < 0:
 		pace.ReadsAhead, pace.RunsAhead, pace.LooksAhead = true, true, c.Disjoint
+		pace.Runs = c.TakesRuns && !unmirrored && !pace.Selective && p.allowsRuns()
 	default: // the next master doubts every message for an idempotent producer, because the mirror does not record their produce
 		pace.ReadsAhead = !unmirrored && (recognises || !idempotent)
 		pace.ServesAhead = pace.ReadsAhead && !pace.Groups && p.mayServeEarly()

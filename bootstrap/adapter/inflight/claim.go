@@ -69,6 +69,18 @@ func (t *Table) TryClaim(id string) (claim *Claim, released <-chan struct{}) {
 	return claim, released
 }
 
+// ClaimNew is TryClaim, Claim.Queue, Claim.OnOrder and Begin for an id that the table does not have. For any other id it returns nil.
+func (t *Table) ClaimNew(workflow *string, id string, onOrder func()) (claim *Claim) {
+	t.edit(id, func(r *row) {
+		if r.isEmpty() {
+			claim = &Claim{table: t, id: id, interrupt: onOrder}
+			claim.Queue(workflow)
+			r.claim, r.tallied = claim, tallied{workflow: *workflow, works: 1}
+		}
+	})
+	return claim
+}
+
 // Claim waits until an id is free, and claims it. It returns nil if ctx ends first.
 func (t *Table) Claim(ctx context.Context, id string) *Claim {
 	for {

@@ -102,10 +102,14 @@ func (t *Table) editKnown(id string, change func(*row)) {
 func (t *Table) pruneLocked(id string, r *row) {
 	t.updateLineLocked(id, r)
 	t.moveLocked(id, r, r.counter())
-	isTallied := r.tallied.works > 0 || r.tallied.isRemembered()
-	if r.claim == nil && r.waiting == nil && len(r.deliveries) == 0 && len(r.splits) == 0 && !r.undelivered && !isTallied {
+	if r.isEmpty() {
 		delete(t.rows, id)
 	}
+}
+
+func (r *row) isEmpty() bool {
+	isTallied := r.tallied.works > 0 || r.tallied.isRemembered()
+	return r.claim == nil && r.waiting == nil && len(r.deliveries) == 0 && len(r.splits) == 0 && !r.undelivered && !isTallied
 }
 
 // setWaitingLocked is the only place that changes what a row waits for, so that the counts cannot drift.

@@ -3,6 +3,7 @@ package payload
 import (
 	"cmp"
 	"fmt"
+	"math"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
@@ -26,6 +27,15 @@ func (p *Payload) Receive(batch ports.Batch, format ports.FormatVersion) error {
 	}
 	p.Shape = Shape{Sizes: sizesOf(p.batches), ByReference: batch.ByReference()}
 	return nil
+}
+
+// EncodeReceived returns what Receive would save of a delivery without credentials, and keeps nothing.
+func (o *Options) EncodeReceived(batch ports.Batch, format ports.FormatVersion, envelope []byte) (encoded []byte, err error) {
+	defer ports.Recover("encoding for the mirror", &err)
+	batches := []ports.Batch{batch}
+	NameReceived(batches, format)
+	encoded, err = o.Codec.MarshalUpTo(batches, format, math.MaxInt64, len(envelope)+framing)
+	return (&encoder{Options: o}).complete(encoded, nil, envelope), err
 }
 
 // Edit describes what an operator has changed in a stored message.

@@ -35,6 +35,8 @@ type Ledger struct {
 	Obstacle func() string
 	// OnlyResponded, if not nil, reports whether a produced batch has gone to its sender, and to no receiver.
 	OnlyResponded func(Batch) bool
+	// TakesRuns says that ProduceGroup keeps no state of a message in its Call, of which it needs only the format, Stopping and Answer.
+	TakesRuns bool
 }
 
 // Singly is embedded by a Producer that takes no groups, and has no Ledger.

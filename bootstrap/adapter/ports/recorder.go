@@ -26,7 +26,7 @@ type Subject struct {
 
 // Trail takes what happens to one message. It is safe for concurrent use.
 type Trail interface {
-	// Add records an event at the current time.
+	// Add records an event.
 	Add(Event)
 	// Describe records where the message came from, or business keys.
 	Describe(Description)
@@ -70,6 +70,8 @@ type Event struct {
 	Fates []int32
 	// Duplicate marks a produce that may repeat an earlier one. Rebuilt marks a reception that is known from the mirror or the store.
 	Duplicate, Rebuilt bool
+	// At is when the event happened; zero means now.
+	At time.Time
 }
 
 // FateNames are the names of the values of flow.Fate.

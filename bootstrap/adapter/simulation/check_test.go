@@ -91,6 +91,7 @@ func (c checker) checkOrder() {
 		case c.excuses(orderByFailure, c.since(0, id, failed)):
 		case c.excuses(orderByHold, c.since(0, id, held)):
 		case c.excuses(orderByReturn, c.since(0, id, returned) && c.startsOver()):
+		case c.excuses(orderByReturn, c.since(0, id, returned) && c.since(0, latest, held) && c.since(0, latest, retried)): // a release skips the source
 		case c.excuses(noRecord, c.since(0, id, forgotten)):
 		default:
 			c.violate("order: %s has overtaken %s", latest, id)

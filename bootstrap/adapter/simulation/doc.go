@@ -8,7 +8,8 @@
 //	go test ./bootstrap/adapter/simulation -run Simulation -log -traces=/tmp/before
 //
 // TestSimulationOfKeys gives the same plans order-by; keys_test.go has its invariant. TestSimulationOfQuickCalls has backlogs whose services
-// run ahead. TestNumbersAddUp compares the counts of messages with the history.
+// run ahead, and TestSimulationOfRuns backlogs in runs. TestRunsChangeNoResult compares a plan with runs and without.
+// TestNumbersAddUp compares the counts of messages with the history.
 //
 // The seed decides the plan, the faults, the latencies and the order of the calls. Add a plan that has shown a fault to
 // testdata/plans.yaml.

@@ -35,6 +35,7 @@ func (d dice) ends(p *plan) {
 		p.Memory = 2 << 10
 	}
 	p.InTurn = d.oneIn(2) && !p.Gathers && !p.Groups
+	p.Runs = !d.oneIn(4) && p.Groups
 }
 
 func (d dice) settings(p *plan) {

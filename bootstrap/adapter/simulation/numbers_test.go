@@ -2,9 +2,11 @@ package simulation_test
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -61,6 +63,8 @@ type numbers struct {
 	// records has one for each event, by the id of its message. The number of an event is its time.
 	records map[string][]*historyv1.Record
 	events  int64
+	// texts has the same events without their times.
+	texts map[string][]string
 	// refusedBy has the master that has last refused the content of a request. recounted is how many were repeated to another, which
 	// counts them again.
 	refusedBy map[string]*master
@@ -92,7 +96,10 @@ func (h countedHistory) Add(e ports.Event) {
 	n := &w.numbers
 	if n.records == nil {
 		n.records, n.refusedBy = map[string][]*historyv1.Record{}, map[string]*master{}
+		n.texts = map[string][]string{}
 	}
+	e.At = time.Time{}
+	n.texts[id] = append(n.texts[id], fmt.Sprintf("%v", e))
 	if by := n.refusedBy[id]; by != nil && by != h.master {
 		n.recounted++
 	}

@@ -44,6 +44,8 @@ type plan struct {
 	Restamps bool `yaml:",omitempty"`
 	// Groups says that the producer takes groups, Gathers that it puts several messages into one batch.
 	Groups, Gathers bool `yaml:",omitempty"`
+	// Runs says that a producer which takes groups takes runs too.
+	Runs bool `yaml:",omitempty"`
 	// InTurn says that a producer which cannot remove duplicates sends one part after the other, and confirms each.
 	InTurn bool `yaml:",omitempty"`
 	// Settings are those of the workflow.

@@ -50,9 +50,9 @@ func (p *producer) Grouping() ports.Grouping {
 
 func (p *producer) Ledger() ports.Ledger {
 	if p.receiver != table {
-		return ports.Ledger{}
+		return ports.Ledger{TakesRuns: p.master.world.Runs}
 	}
-	return ports.Ledger{Has: func(_ context.Context, key string) (bool, error) {
+	return ports.Ledger{TakesRuns: p.master.world.Runs, Has: func(_ context.Context, key string) (bool, error) {
 		w := p.master.world
 		defer w.call(p.master, "recall %s", key)()
 		if p.master.isDead() || w.fails("connect", key) {

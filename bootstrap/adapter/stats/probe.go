@@ -61,11 +61,20 @@ func (p *Probe) Within(parent profiler.Span) profiler.Span {
 // Stop reports a step, and returns its duration. failure is nil if the step has succeeded.
 func (w *Stopwatch) Stop(p *Probe, lap Lap, failure error) time.Duration {
 	took := Now() - lap.start
+	w.report(p, lap, took, failure)
+	return took
+}
+
+// Report is Start and Stop for an untraced step that has succeeded. start and end are values of Now.
+func (w *Stopwatch) Report(p *Probe, start, end time.Duration) {
+	w.report(p, Lap{start: start}, end-start, nil)
+}
+
+func (w *Stopwatch) report(p *Probe, lap Lap, took time.Duration, failure error) {
 	p.Timing.Add(took, failure != nil)
 	if sink := p.Sink.Get(); sink != nil {
 		w.record(sink, p.Event, lap, took, failure)
 	}
-	return took
 }
 
 func (w *Stopwatch) record(sink profiler.Sink, event profiler.StepEvent, lap Lap, took time.Duration, failure error) {

@@ -83,6 +83,9 @@ var epoch = time.Now()
 // Now reads only the monotonic clock, which takes half as long as time.Now.
 func Now() time.Duration { return time.Since(epoch) }
 
+// TimeAt converts a value of Now. Only the differences between such times, and to time.Now, are exact.
+func TimeAt(now time.Duration) time.Time { return epoch.Add(now) }
+
 // Waited records a wait that began at a value of Now.
 func (w *Workflow) Waited(what Wait, since time.Duration) { w.Waits[what].Add(Now()-since, false) }
 

@@ -106,13 +106,19 @@ func (t *task) sharesCommit() bool {
 // keep the room that it waits for, and the next master would resume them before it.
 func (l *Loop) commit(group []*task, withProducing bool) (postponed int) {
 	tasks := slices.DeleteFunc(slices.Clone(group), func(t *task) bool { return !t.sharesCommit() })
-	if postponed = len(group); len(tasks) == 0 || !l.countOnly() && l.term.Halted() != nil {
-		return postponed
+	if len(tasks) == 0 || !l.countOnly() && l.term.Halted() != nil {
+		return len(group)
 	}
 	ctx, cancel := l.lingering()
 	defer cancel()
+	return l.applyResults(ctx, group, tasks, l.offer(ctx, withProducing, tasks...))
+}
+
+// applyResults is the part of commit after the mirror has answered. tasks are those of the group that have results.
+func (l *Loop) applyResults(ctx context.Context, group, tasks []*task, all [][]ports.CommitResult) (postponed int) {
+	postponed = len(group)
 	var withdrawals []cluster.Op
-	for i, results := range l.offer(ctx, withProducing, tasks...) {
+	for i, results := range all {
 		t, r := tasks[i], ports.JoinResults(results)
 		switch _, receives := t.request.(flow.Receive); {
 		case t.savesAhead:

@@ -26,11 +26,12 @@ type feeder struct {
 	random *bufio.Reader
 	// arrival is when the last message came in. No two have the same time, so that it gives their order.
 	arrival time.Time
+	runs    runFeeder
 }
 
 // run hands the replays to the workers, then the consumer's deliveries. It returns true at the end of the input.
 func (f *feeder) run(replays []Replay) (endOfInput bool) {
-	f.random = bufio.NewReaderSize(rand.Reader, 1024)
+	f.random, f.runs.loop = bufio.NewReaderSize(rand.Reader, 1024), f.loop
 	endOfInput = f.loop.replay(replays, f.handOut) && f.feed()
 	if !endOfInput && f.loop.Workflow.Policy.Source.Transient && !f.loop.yield.asked.Load() {
 		f.drain()
@@ -141,8 +142,12 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	if !now.After(f.arrival) {
 		now = f.arrival.Add(time.Nanosecond)
 	}
+	f.arrival = now
+	if f.runs.offer(d, now, anonymous) {
+		return true
+	}
 	t := l.deliveryTask(d, l.turns.newTicket(d))
-	f.arrival, t.anonymous = now, anonymous
+	t.anonymous = anonymous
 	if anonymous && l.remembersRequest(d) {
 		t.recent = l.term.recent.add(l.Workflow.Config.ID, d, now)
 	}
@@ -215,7 +220,11 @@ func (f *feeder) readAhead(t *task, place *place, resumes bool) bool {
 
 // admit is the stage of receptions.
 func (l *Loop) admit(group []*task) {
-	postponed := l.commit(group, l.Workflow.Policy.Windowed() && !l.pace().RunsAhead)
+	l.passOnOrInsist(group, l.commit(group, l.Workflow.Policy.Windowed() && !l.pace().RunsAhead))
+}
+
+// passOnOrInsist follows the commit of receptions, and takes its result.
+func (l *Loop) passOnOrInsist(group []*task, postponed int) {
 	l.passOn(group[:postponed]...) // they make room when they finish
 	for _, t := range group[postponed:] {
 		if _, receives := t.request.(flow.Receive); receives {

@@ -58,7 +58,7 @@ func (t loading) loadDelivery() (loaded flow.Loaded, err error) {
 		Redelivered: d.Redelivered,
 		Cluster:     term.Cluster(),
 		Earlier:     t.earlier(),
-		Generated:   len(t.id) == 36 && uuid.Validate(t.id) == nil,
+		Generated:   isGenerated(t.id),
 		Chosen:      t.digest != "" || w.Config.Consumer.MessageID != nil && !w.Policy.Source.Aliases,
 		Content:     func() ports.Digest { return record.Combine(payload.DigestsOf(d.Batch)) },
 	}
@@ -68,6 +68,9 @@ func (t loading) loadDelivery() (loaded flow.Loaded, err error) {
 	reception.HasSplits, _ = term.Table.HasSplits(t.id)
 	basis := w.Policy.Identify(&reception, t.facts())
 
+	if r := t.fromRun; r != nil { // the mirror may have that one
+		basis = r.plan.Basis(r.occurrence)
+	}
 	envelope := &t.payload.Envelope
 	*envelope = basis.Envelope
 	envelope.Requests, envelope.EqualsRecent = t.recent.digests, t.recent.equals
@@ -79,11 +82,11 @@ func (t loading) loadDelivery() (loaded flow.Loaded, err error) {
 	}
 	recordTicket(t.task, envelope)
 	envelope.Trace = receivedTrace(d)
-	if t.trail != nil {
-		envelope.Tracked = withKeys(nil, t.trail.keys)
-	}
+	envelope.Tracked = t.trail.tracked()
 	return flow.Loaded{Earlier: reception.Earlier, Exact: basis.Exact}, t.payload.Receive(d.Batch, basis.Format)
 }
+
+func isGenerated(id string) bool { return len(id) == 36 && uuid.Validate(id) == nil }
 
 func (t loading) loadRecord() (flow.Loaded, error) {
 	w, table := t.loop.Workflow, t.loop.term.Table

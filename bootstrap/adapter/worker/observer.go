@@ -123,11 +123,11 @@ func (n *nestedTimes) appendTo(detail string) string {
 	return strings.TrimPrefix(detail, "; ")
 }
 
-// waitedFor records that a worker was idle until it got a task, which may be nil. If that is read ahead, it has last waited for the task's reception.
-func (l *Loop) waitedFor(t *task, since time.Duration) {
+// waitedFor records that a worker was idle until it got a message. If that has a place, the worker has last waited for its reception.
+func (l *Loop) waitedFor(place *place, since time.Duration) {
 	l.Workflow.Stats.Idle.Add(-1, since)
-	if t != nil && t.place != nil && !l.term.Unmirrored {
-		reception := min(time.Since(t.place.since), stats.Now()-since)
+	if place != nil && !l.term.Unmirrored {
+		reception := min(time.Since(place.since), stats.Now()-since)
 		l.Workflow.Stats.Waits[stats.WaitMirror].Add(reception, false)
 		since += reception
 	}

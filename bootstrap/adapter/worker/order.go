@@ -63,6 +63,9 @@ func (o *order) awaitWindow(ctx context.Context) bool {
 // mayHandOut reports whether the next delivery may go to a worker.
 func (o *order) mayHandOut() bool { return !o.kept || !o.left }
 
+// isSettled reports whether a new delivery may be handed out without replayMissingBefore.
+func (o *order) isSettled() bool { return o.mayHandOut() && o.rescanned == nil }
+
 // trackAdmission is called before a delivery is handed out. It returns the channel that the task closes when the mirror has its message
 // or will not get it; nil if that does not matter.
 func (o *order) trackAdmission() chan struct{} {

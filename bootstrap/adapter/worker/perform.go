@@ -130,7 +130,7 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.Count:
 		if e.Fate == flow.PartProduced {
 			t.countProduced(e.Parts)
-		} else {
+		} else if e.Fate != flow.PartReceived || t.fromRun == nil { // a run counts its records when it receives them
 			l.Workflow.Stats.Count(e.Fate, e.Parts)
 		}
 	case flow.Note:

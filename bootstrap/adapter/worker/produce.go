@@ -90,12 +90,8 @@ func (t *task) recall(r flow.Recall) flow.Event {
 
 // call gives writes to their producer, for at most retry.timeout, and sets their results.
 func (w *worker) call(writes []*write) {
-	ctx, limit := w.ctx, w.loop.Workflow.Config.Retry.Timeout
-	if limit > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
-	}
+	ctx, cancel := w.limitCall()
+	defer cancel()
 	start, attempts, failures := stats.Now(), 0, 0
 	for i, err := range w.loop.callProducer(ctx, writes) {
 		if writes[i].err = err; errors.Is(err, ports.ErrNotAttempted) {
@@ -106,7 +102,7 @@ func (w *worker) call(writes []*write) {
 		}
 	}
 	if p := writes[0]; len(writes) == 1 && p.err != nil && ctx.Err() != nil && w.ctx.Err() == nil {
-		p.err = p.timedOut(limit)
+		p.err = p.timedOut(w.loop.Workflow.Config.Retry.Timeout)
 	}
 	writes[0].producer.Writes.AddGroup(stats.Now()-start, attempts, failures)
 	for _, p := range writes {
@@ -114,13 +110,24 @@ func (w *worker) call(writes []*write) {
 	}
 }
 
+// limitCall returns the context for a call of a producer.
+func (w *worker) limitCall() (context.Context, context.CancelFunc) {
+	if limit := w.loop.Workflow.Config.Retry.Timeout; limit > 0 {
+		return context.WithTimeout(w.ctx, limit)
+	}
+	return w.ctx, func() {}
+}
+
+// failAllOnPanic is deferred by a function that returns the results of so many writes.
+func failAllOnPanic(results *[]error, writes int) {
+	if fault := recover(); fault != nil {
+		*results = slices.Repeat([]error{fmt.Errorf("panicked: %v", fault)}, writes)
+	}
+}
+
 func (l *Loop) callProducer(ctx context.Context, writes []*write) (results []error) {
 	forAll := func(err error) []error { return slices.Repeat([]error{err}, len(writes)) }
-	defer func() {
-		if fault := recover(); fault != nil {
-			results = forAll(fmt.Errorf("panicked: %v", fault))
-		}
-	}()
+	defer failAllOnPanic(&results, len(writes))
 	group := make([]ports.Write, len(writes))
 	for i, p := range writes {
 		p.progress.producing.Store(true)
@@ -145,9 +152,15 @@ func (l *Loop) callProducer(ctx context.Context, writes []*write) (results []err
 	if !slices.ContainsFunc(writes, func(p *write) bool { return !p.order.MayLeave || p.order.Partial }) {
 		ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Stopping = l.waiting })
 	}
-	results = l.Workflow.Producer.ProduceGroup(ctx, ports.Group{Writes: group, SetNotes: l.setNotes, Selective: !l.Workflow.Policy.Windowed()})
+	return l.callGroup(ctx, group)
+}
+
+// callGroup returns a result for each write.
+func (l *Loop) callGroup(ctx context.Context, writes []ports.Write) (results []error) {
+	defer failAllOnPanic(&results, len(writes))
+	results = l.Workflow.Producer.ProduceGroup(ctx, ports.Group{Writes: writes, SetNotes: l.setNotes, Selective: !l.Workflow.Policy.Windowed()})
 	if len(results) != len(writes) {
-		return forAll(fmt.Errorf("the producer returned %d results for %d messages", len(results), len(writes)))
+		return slices.Repeat([]error{fmt.Errorf("the producer returned %d results for %d messages", len(results), len(writes))}, len(writes))
 	}
 	return results
 }
@@ -210,7 +223,7 @@ func (p *write) label() (b ports.Batch, err error) {
 	if p.order.Place != nil {
 		b.SetPlaces(func(int) (index, total int) { return p.order.Place.Index, p.order.Place.Total })
 	}
-	p.stamp(b, p.order.ID, p.order.Duplicate)
+	p.loop.stamp(b, p.order.ID, p.order.Scope, p.order.Duplicate)
 	if p.order.Cause != nil {
 		b.ClearErr()
 		b.DropCredentials(p.loop.Workflow.Credentials.readOnError)
@@ -220,10 +233,10 @@ func (p *write) label() (b ports.Batch, err error) {
 }
 
 // stamp sets the metadata by which a receiver recognises a repeat and an old master.
-func (p *write) stamp(b ports.Batch, id string, duplicate bool) {
+func (l *Loop) stamp(b ports.Batch, id string, scope ports.KeyScope, duplicate bool) {
 	b.SetMeta(ports.MetaMessageID, id)
-	b.SetKeyScope(p.order.Scope)
-	b.SetMeta(ports.MetaTerm, p.loop.term.name)
+	b.SetKeyScope(scope)
+	b.SetMeta(ports.MetaTerm, l.term.name)
 	if duplicate {
 		b.SetMeta(ports.MetaPossibleDuplicate, "true")
 	}

@@ -111,24 +111,25 @@ func (t *task) Digest() string {
 }
 
 // Progress implements inflight.Owner.
-func (t *task) Progress() inflight.Progress {
-	w := t.loop.Workflow
-	p := inflight.Progress{Workflow: w.Config.ID, Producing: t.progress.producing.Load(), Received: t.progress.received()}
-	if at := t.progress.at.Load(); at != nil {
-		p.At = *at
+func (t *task) Progress() inflight.Progress { return t.progress.describe(t.loop.Workflow) }
+
+func (p *progress) describe(w *Workflow) inflight.Progress {
+	shown := inflight.Progress{Workflow: w.Config.ID, Producing: p.producing.Load(), Received: p.received()}
+	if at := p.at.Load(); at != nil {
+		shown.At = *at
 	}
-	if end := t.progress.waitEnd.Load(); end != 0 {
-		p.Due = time.Now().Add(time.Duration(end) - stats.Now())
+	if end := p.waitEnd.Load(); end != 0 {
+		shown.Due = time.Now().Add(time.Duration(end) - stats.Now())
 	}
-	if b := t.progress.bookmark.Load(); b != nil {
-		p.Step, p.Route = b.Step, b.Route
+	if b := p.bookmark.Load(); b != nil {
+		shown.Step, shown.Route = b.Step, b.Route
 	}
-	if retry := t.progress.retry.Load(); retry != nil {
-		p.Reason = retry.String()
-	} else if p.At == w.Producer.ID {
+	if retry := p.retry.Load(); retry != nil {
+		shown.Reason = retry.String()
+	} else if shown.At == w.Producer.ID {
 		if err := w.Producer.Unconnected(); err != nil {
-			p.Reason = fmt.Sprintf("the producer is unable to work: %v; it is tried again automatically", err)
+			shown.Reason = fmt.Sprintf("the producer is unable to work: %v; it is tried again automatically", err)
 		}
 	}
-	return p
+	return shown
 }

@@ -25,8 +25,13 @@ type queueState struct {
 func (q *queueState) enter(o *order, id string) {
 	q.inQueue = true
 	if q.idle == nil {
-		q.idle, q.predecessor = make(chan struct{}, 1), o.enqueued(id)
+		q.enterBehind(o.enqueued(id))
 	}
+}
+
+// enterBehind gives the message its place in the order. It precedes the first enter.
+func (q *queueState) enterBehind(predecessor *string) {
+	q.idle, q.predecessor = make(chan struct{}, 1), predecessor
 }
 
 // leave waits for the token if the task is in a queue, and reports whether it was.

@@ -48,6 +48,13 @@ func (s *source) acknowledge(r flow.Acknowledge) flow.Event {
 			return halted(err)
 		}
 	}
+	s.confirm(r)
+	return flow.Event{}
+}
+
+// confirm is acknowledge after the gate has been asked.
+func (s *source) confirm(r flow.Acknowledge) {
+	l := s.loop
 	ctx, cancel := l.lingering()
 	defer cancel()
 	if s.deferring && ctx == l.committing {
@@ -61,7 +68,6 @@ func (s *source) acknowledge(r flow.Acknowledge) flow.Event {
 		l.Workflow.Stats.Failure(err)
 		l.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "message-id", s.id, "error", err)
 	}
-	return flow.Event{}
 }
 
 // acknowledgements lets the messages of a group share one acknowledgement to their source.

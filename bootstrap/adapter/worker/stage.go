@@ -6,25 +6,28 @@ import (
 	"time"
 )
 
-// stage performs a commit off the workers, for all tasks that are ready for it. It has a goroutine only while there are any.
-type stage struct {
-	perform func(group []*task)
+// staged is a message in a stage.
+type staged interface{ *task | *runRecord }
+
+// stage performs a commit off the workers, for all tasks or records that are ready for it. It has a goroutine only while there are any.
+type stage[T staged] struct {
+	perform func(group []T)
 	// gather, if not nil, is called before each group is chosen, and may wait for more tasks.
 	gather func()
 	// choose, if not nil, moves the tasks of the next group to the front, and returns their number, which is at least 1.
-	choose  func(tasks []*task) int
+	choose  func(tasks []T) int
 	running sync.WaitGroup
 	// changed wakes gather. It is nil without that.
 	changed signal
 
 	mu sync.Mutex // guards the fields below
 	// tasks begins with the group that is being performed.
-	tasks []*task
+	tasks []T
 	// wanted is the number of tasks at which add raises changed, or 0.
 	wanted int
 }
 
-func (s *stage) add(tasks ...*task) {
+func (s *stage[T]) add(tasks ...T) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.tasks) == 0 && len(tasks) > 0 {
@@ -37,7 +40,7 @@ func (s *stage) add(tasks ...*task) {
 	}
 }
 
-func (s *stage) run() {
+func (s *stage[T]) run() {
 	for remaining := true; remaining; {
 		if s.gather != nil {
 			s.gather()
@@ -48,7 +51,7 @@ func (s *stage) run() {
 	}
 }
 
-func (s *stage) next() []*task {
+func (s *stage[T]) next() []T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := len(s.tasks)
@@ -59,21 +62,21 @@ func (s *stage) next() []*task {
 }
 
 // remove takes out the first n tasks, and reports whether any remain.
-func (s *stage) remove(n int) bool {
+func (s *stage[T]) remove(n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tasks = slices.Delete(s.tasks, 0, n)
 	return len(s.tasks) > 0
 }
 
-func (s *stage) len() int {
+func (s *stage[T]) len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.tasks)
 }
 
 // expect reports whether the stage has this many tasks. If not, add raises changed when it has.
-func (s *stage) expect(count int) (reached bool) {
+func (s *stage[T]) expect(count int) (reached bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.tasks) >= count {
@@ -88,7 +91,7 @@ const maxGathering = 50 * time.Millisecond
 
 // gatherReceptions waits while more messages are on their way to the producer than wait for their reception. Those would only queue behind
 // the others, and the size of their commit decides that of their group. A commit costs the nodes as much as dozens of small messages.
-func (l *Loop) gatherReceptions() {
+func gatherReceptions[T staged](l *Loop, receptions *stage[T]) {
 	source := &l.Workflow.Policy.Source
 	isUrgent := source.Waits() || source.Transient || source.EarlyAck
 	if isUrgent || l.term.Unmirrored {
@@ -97,15 +100,15 @@ func (l *Loop) gatherReceptions() {
 	var overdue <-chan time.Time
 	for {
 		inWindow, _ := l.queue.inWindow()
-		ahead := inWindow - l.receptions.len() - l.ends.len()
-		if ahead <= smallBacklog || !l.pace().Groups || l.receptions.expect(min(ahead, maxGroup)) {
+		ahead := inWindow - receptions.len() - l.ends.len() - l.runs.ends.len()
+		if ahead <= smallBacklog || !l.pace().Groups || receptions.expect(min(ahead, maxGroup)) {
 			return
 		}
 		if overdue == nil {
 			overdue = time.After(maxGathering)
 		}
 		select {
-		case <-l.receptions.changed:
+		case <-receptions.changed:
 		case <-overdue:
 			return
 		case <-l.receiving.Done():

@@ -35,6 +35,8 @@ type task struct {
 	retryID string
 	// delivered is the result of write.deliveredParts for the last write of the workflow's producer.
 	delivered map[ports.PartName]bool
+	// fromRun is nil unless the message has been a record of a run.
+	fromRun *runRecord
 	// sends is nil until a step needs it.
 	sends *sendLog
 
@@ -205,9 +207,13 @@ func (t *task) arrival() flow.Arrival {
 		a.Query = isQuery(b)
 		// The mark of an earlier workflow is passed on, unless the mirror recognises the repeat by its sender's key.
 		recognised := t.digest != "" && !t.loop.term.Unmirrored
-		a.Redelivered = a.Redelivered || !recognised && (b.Meta("Understudy-Possible-Duplicate") == "true" || b.Meta("Possible-Duplicate") == "true")
+		a.Redelivered = a.Redelivered || !recognised && isMarkedBySender(b)
 	}
 	return a
+}
+
+func isMarkedBySender(b ports.Batch) bool {
+	return b.Meta("Understudy-Possible-Duplicate") == "true" || b.Meta("Possible-Duplicate") == "true"
 }
 
 // begin starts the state machine of a claimed message. It returns false if the delivery has been refused instead.
@@ -244,7 +250,9 @@ func (t *task) start(m *flow.Message) {
 	t.settler = settler{loop: t.loop, id: t.id, payload: t.payload, progress: &t.progress, log: &t.log, record: t.record, retry: t.retry}
 	t.replacing.start(t)
 	t.beginCounting()
-	t.trail = openTrail(t)
+	if t.fromRun == nil {
+		t.trail = openTrail(t)
+	}
 	t.timing.forHistory = t.trail != nil
 	t.step(flow.Event{})
 }
@@ -354,7 +362,7 @@ func (t *task) facts() flow.Facts {
 		Response: t.source.response.get(), Failing: t.operator.failing() != nil,
 	}
 	f.SentElsewhere = f.SentElsewhere || t.mayPrecedeRestore()
-	if l.order.isBlocked() {
+	if l.order.isBlocked() && !t.fromRun.isAhead() {
 		f.Blocked = l.stopping()
 	}
 	return f

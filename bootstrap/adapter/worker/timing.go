@@ -31,11 +31,15 @@ type timing struct {
 	nested     *nestedTimes
 }
 
-// startWork is called when the first worker takes the message.
-func (t *timing) startWork() {
+// startWork is called when the first worker takes the task. fromRun is that of the task.
+func (t *timing) startWork(fromRun *runRecord) {
 	w := t.loop.Workflow
-	t.work = w.Stats.Begin()
 	t.workStart = t.watch.Start(&w.Step.Probe)
+	if fromRun != nil && fromRun.stage >= recordBegun {
+		t.work, t.workStart = fromRun.work, t.workStart.Including(stats.Now()-fromRun.workStart)
+		return
+	}
+	t.work = w.Stats.Begin()
 }
 
 // joinTrace gives a message that has its envelope a span, if an agent traces.

@@ -113,6 +113,14 @@ func withKeys(tracked []uint64, keys []ports.Key) []uint64 {
 	return tracked
 }
 
+// tracked returns the record.Envelope.Tracked of a message that has passed no service.
+func (r *trail) tracked() []uint64 {
+	if r == nil {
+		return nil
+	}
+	return withKeys(nil, r.keys)
+}
+
 // keysOf returns the business keys that were found in one part.
 func (r *trail) keysOf(part ports.PartName) (keys []ports.Key) {
 	if r == nil {

@@ -2,7 +2,8 @@
 // gate before each call that has an effect.
 //
 // A [Term] is one period as master, a [Loop] one workflow at work in it. A loop has one goroutine that receives, and a pool of workers.
-// A worker runs one task at a time, and a task is one message with its state machine. flow.Pace decides what tasks share.
+// A worker runs one task at a time, and a task is one message with its state machine. flow.Pace decides what tasks share. The
+// messages of a backlog need no tasks as long as they succeed; see runs.go.
 package worker
 
 import (

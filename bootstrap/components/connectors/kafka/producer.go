@@ -199,6 +199,9 @@ func (p *producer) Produce(ctx context.Context, parts []*component.Message) erro
 // Grouping implements component.GroupProducer.
 func (*producer) Grouping() component.Grouping { return component.TakesGroups }
 
+// TakesRuns returns ports.Ledger.TakesRuns.
+func (*producer) TakesRuns() bool { return true }
+
 // ProduceGroup implements component.GroupProducer.
 func (p *producer) ProduceGroup(ctx context.Context, writes []component.Write) []error {
 	g, owner := &group{calls: make([]call, len(writes)), done: make(chan struct{})}, ownerOf(component.HostFrom(ctx))

@@ -71,6 +71,9 @@ func (p *Producer) Grouping() component.Grouping {
 	return component.NoGroups
 }
 
+// TakesRuns returns ports.Ledger.TakesRuns. The engine records for each message which rows its upserts replace.
+func (p *Producer) TakesRuns() bool { return len(p.config.upserts) == 0 }
+
 // ProduceGroup implements component.GroupProducer.
 func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	p.mu.RLock()

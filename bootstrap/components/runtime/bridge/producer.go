@@ -42,6 +42,9 @@ func (p *producer) Ledger() (ledger ports.Ledger) {
 	if receiver, can := p.in.Component.(interface{ GroupObstacle() string }); can {
 		ledger.Obstacle = receiver.GroupObstacle
 	}
+	if receiver, can := p.in.Component.(interface{ TakesRuns() bool }); can && !p.in.External {
+		ledger.TakesRuns = receiver.TakesRuns()
+	}
 	return ledger
 }
 

@@ -141,6 +141,9 @@ func (p *producer) Produce(ctx context.Context, parts []*component.Message) erro
 // Grouping implements component.GroupProducer.
 func (p *producer) Grouping() component.Grouping { return p.appender.Grouping() }
 
+// TakesRuns returns ports.Ledger.TakesRuns.
+func (*producer) TakesRuns() bool { return true }
+
 // ProduceGroup implements component.GroupProducer.
 func (p *producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	return component.InRuns(group, p.place, func(run []appending.Part) []error {

@@ -1,0 +1,93 @@
+package flow
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
+
+// A run is a sequence of new messages, its records, that pass the workflow together and without a Message each. That is possible because
+// the requests of a message are known in advance as long as it has one part and all of them succeed:
+//
+//	Load, Receive, Serve for each service, RecordProducing unless the producer is idempotent, Produce, Finish, Acknowledge
+//
+// A record that has any other result gets its Message after all, which is then given the results so far.
+//
+// A run leaves out Save. The mirror has its records as they were received, and the next master passes them through the services again.
+
+// allowsRuns reports whether that gives the same results, and whether only the source waits for a message.
+func (p *Policy) allowsRuns() bool {
+	isImpure := func(s Service) bool { return !s.Pure }
+	hasPlainSource := p.Source.deliversAgain() && !p.Source.Waits() && !p.AllNodes
+	return hasPlainSource && p.mayServeEarly() && !slices.ContainsFunc(p.Services, isImpure) && !p.Errors.PassesAny() && p.NotedSends == ""
+}
+
+// RunPlan has the requests that are the same for all records of a run. It does not change, and is safe for concurrent use.
+type RunPlan struct {
+	// Serves has the request for each service.
+	Serves []Serve
+
+	basis   Basis
+	cluster string
+	facts   runFacts
+	// envelope is basis.Envelope as it is recorded, with its Occurrence at occurrenceAt.
+	envelope     []byte
+	occurrenceAt int
+}
+
+// runFacts are the Facts that a RunPlan depends on.
+type runFacts struct {
+	format     ports.FormatVersion
+	idempotent bool
+}
+
+// PlanRun returns the plan for messages whose ids come from their source. It is nil if the format of the cluster has no ports.KeyScope.
+func (p *Policy) PlanRun(cluster string, format ports.FormatVersion, idempotent bool) *RunPlan {
+	if record.IsPositional(format) {
+		return nil
+	}
+	reception := Reception{Cluster: cluster, Content: func() ports.Digest { return 0 }}
+	plan := &RunPlan{basis: p.Identify(&reception, Facts{Format: format, Idempotent: idempotent}), cluster: cluster, facts: runFacts{format, idempotent}}
+	plan.envelope = plan.basis.Envelope.Encode()
+	plan.occurrenceAt = bytes.LastIndex(plan.envelope, []byte(plan.basis.Envelope.Occurrence))
+	k := newKeys("any", &plan.basis.Envelope, format, false)
+	for i := range p.Services {
+		plan.Serves = append(plan.Serves, Serve{Service: i, Naming: k.naming(p.Route, p.Services[:i+1]), Pieces: p.pieces(i)})
+	}
+	return plan
+}
+
+// IsFor reports whether PlanRun would return the same plan. p may be nil.
+func (p *RunPlan) IsFor(cluster string, format ports.FormatVersion, idempotent bool) bool {
+	return p != nil && p.cluster == cluster && p.facts == runFacts{format, idempotent}
+}
+
+// Format returns the format version of the records.
+func (p *RunPlan) Format() ports.FormatVersion { return p.basis.Format }
+
+// Occurrence returns the record.Envelope.Occurrence of a record with this content.
+func (p *RunPlan) Occurrence(content ports.Digest) string {
+	return occurrenceOfContent(p.cluster, content)
+}
+
+// Basis returns what Identify would for a record.
+func (p *RunPlan) Basis(occurrence string) Basis {
+	b := p.basis
+	b.Envelope.Occurrence = occurrence
+	return b
+}
+
+// AppendEnvelope appends the envelope of Basis as it is recorded.
+func (p *RunPlan) AppendEnvelope(to []byte, occurrence string) []byte {
+	start := len(to)
+	to = append(to, p.envelope...)
+	copy(to[start+p.occurrenceAt:], occurrence) // all have the same length
+	return to
+}
+
+// Scope returns the Identity.Scope of the produce of a record.
+func (*RunPlan) Scope(id, occurrence string) ports.KeyScope {
+	return ports.KeyScope{MessageID: id, Occurrence: occurrence}
+}

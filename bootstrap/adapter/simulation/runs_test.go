@@ -1,0 +1,219 @@
+package simulation_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// newCalmRunPlan has a backlog in a folder, pure services, and a producer that takes runs. Some messages are filtered, split or refused.
+func newCalmRunPlan(seed uint64) *plan {
+	d := dice{rand.New(rand.NewPCG(seed, 3))}
+	p := &plan{Seed: seed, Source: folder, Receiver: d.pick(table, appended), Groups: true, Runs: true, Events: map[int]string{}}
+	d.settings(p)
+	maps.Copy(p.Settings, map[string]string{"pool": "", "window": d.pick("4", "6", "8", "12"), "acknowledge": "", "on-takeover": ""})
+	messages := 20 + d.IntN(30)
+	if d.oneIn(8) {
+		p.Settings["window"], messages = "", 90 // an automatic window has to grow first
+	} else if d.oneIn(6) {
+		p.Receiver = queue
+	}
+	maps.DeleteFunc(p.Settings, func(_, value string) bool { return value == "" || value == "source" || strings.Contains(value, "refuse") })
+	services := []step{{Type: "map0"}, {Type: d.pick("map1", "filter1")}}[:d.IntN(3)]
+	refusing := []string{"producer", "producer", "map0"}[:2+min(len(services), 1)]
+	splits := d.oneIn(8)
+	if splits {
+		services = slices.Insert(services, 0, step{Type: "split"})
+	}
+	p.Releases = []release{{Services: services}}
+	for i := range messages {
+		m := part{Name: fmt.Sprintf("m%02d", i)} // the invariants compare names
+		if splits {
+			m.Lines = []part{{Name: m.Name + ".0"}, {Name: m.Name + ".1"}}[:1+d.IntN(12)/11]
+		} else if d.oneIn(16) {
+			m.Bad = d.pick(refusing...)
+		}
+		p.Messages = append(p.Messages, m)
+	}
+	return p
+}
+
+// newRunPlan adds faults, deployments and incidents.
+func newRunPlan(seed uint64) *plan {
+	p, d := newCalmRunPlan(seed), dice{rand.New(rand.NewPCG(seed, 4))}
+	calls := 10 * len(p.Messages)
+	services, fixed := p.Releases[0].Services, p.Releases[0].fixed()
+	for i := 0; len(services) > fixed && i < d.IntN(3); i++ {
+		services = slices.Clone(services)
+		services[fixed+d.IntN(len(services)-fixed)].Revision++
+		p.Releases, p.Events[1+d.IntN(calls)] = append(p.Releases, release{Services: services}), "deploy"
+	}
+	for range d.IntN(7) {
+		p.Events[1+d.IntN(calls)] = d.pick("crash", "crash", "handover", "restart", "retry", "drop", "drop", "fail", "fail", "correct", "standby", "full")
+	}
+	p.Faults = d.IntN(3) * 3
+	if d.oneIn(5) {
+		p.Blackout = 1
+	}
+	if d.oneIn(6) {
+		p.Memory = 64 << 10
+	}
+	if d.oneIn(10) {
+		p.Full = 20 * time.Second
+	}
+	if seed%4 == 0 {
+		return counted(p)
+	}
+	return p
+}
+
+// endedAsRecords counts the messages that were delivered after services, although the mirror has had no result of those.
+func (w *world) endedAsRecords() (count int) {
+	stepped := map[string]bool{}
+	for _, e := range w.mirror.whole() {
+		stepped[e.Op.MessageID] = stepped[e.Op.MessageID] || e.Op.Kind == cluster.OpStepped
+	}
+	for _, write := range w.writes {
+		if write.kept && write.step == "producer" && write.trail != "" && !stepped[messageOf(write.order)] {
+			count++
+		}
+	}
+	return count
+}
+
+func runSeeds(short, long uint64) (from, count uint64) {
+	if *onlySeed != 0 {
+		return *onlySeed, 1
+	}
+	return *firstSeed, cmp.Or(*schedules, map[bool]uint64{true: short, false: long}[testing.Short()])
+}
+
+func TestSimulationOfRuns(t *testing.T) {
+	from, count := runSeeds(25, 300)
+	records, excused := 0, map[excuse]int{}
+	for seed := from; seed < from+count; seed++ {
+		w := simulate(t, newRunPlan(seed))
+		report(t, w)
+		records += w.endedAsRecords()
+		for e, n := range w.excused {
+			excused[e] += n
+		}
+	}
+	t.Logf("%d schedules, %d records, excused: %v", count, records, excused)
+	if count > 1 && records < 2*int(count) {
+		t.Errorf("only %d messages of %d schedules have ended as records", records, count)
+	}
+}
+
+// results returns all that a user can see of a run, except times and the order between different messages in the history.
+func (w *world) results() (lines []string) {
+	for _, write := range w.writes {
+		if write.kept {
+			lines = append(lines, fmt.Sprintf("write %s, after %q, content %s", write, write.trail, write.content))
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b string) int { // the on-error and the producer have an order each
+		return cmp.Compare(strings.Count(a, onError), strings.Count(b, onError))
+	})
+	receptions := map[string][]byte{}
+	for _, e := range w.mirror.whole() {
+		if e.Op.Kind == cluster.OpReceived && !ports.IsMemo(e.Op.MessageID) && receptions[e.Op.MessageID] == nil {
+			receptions[e.Op.MessageID] = append([]byte(e.Op.Receipt+" "+e.Op.Step), e.Op.Payload...)
+		}
+	}
+	for _, m := range w.Messages {
+		lines = append(lines, fmt.Sprintf("reception %q", receptions[m.Name]))
+		lines = append(lines, fmt.Sprintf("history of %s: %q", m.Name, w.numbers.texts[m.Name]))
+	}
+	for _, node := range w.numbers.nodes {
+		status := node.adapter.Status().Workflows[0]
+		counts := status.Counts
+		counts.LastMessage, counts.LastHour, counts.LastError = time.Time{}, nil, "" // services run ahead of writes, with runs or without
+		lines = append(lines, fmt.Sprintf("counts %+v", counts))
+	}
+	return append(lines, fmt.Sprint("stored ", w.messagesWith(stored)))
+}
+
+// A run is only a way to schedule messages.
+func TestRunsChangeNoResult(t *testing.T) {
+	from, count := runSeeds(12, 150)
+	records := 0
+	for seed := from; seed < from+count; seed++ {
+		with, without := counted(newCalmRunPlan(seed)), counted(newCalmRunPlan(seed))
+		without.Runs = false
+		a, b := simulate(t, with), simulate(t, without)
+		report(t, a)
+		if difference := firstDifference(a.results(), b.results()); difference != "" {
+			t.Errorf("-seed=%d, with runs or without: %s", seed, difference)
+		}
+		if records += a.endedAsRecords(); b.endedAsRecords() > 0 {
+			t.Errorf("-seed=%d has records although its producer takes no runs", seed)
+		}
+	}
+	if count > 1 && records < 5*int(count) {
+		t.Errorf("only %d messages of %d schedules have ended as records", records, count)
+	}
+}
+
+// A refused record fails alone, and the receiver keeps no message twice, whenever something happens to its run.
+func TestIncidentAtEveryCallOfARun(t *testing.T) {
+	events := []string{"crash", "restart", "handover", "drop", "fail"}
+	for i := range map[bool]int{true: 1, false: 2 * len(events)}[testing.Short()] {
+		receiver, step, event := []string{table, appended}[i%2], []string{"producer", "map"}[i%3/2], events[i/2]
+		byOperator := event == "drop" || event == "fail"
+		for call, happened := 1, true; happened; call += map[bool]int{true: 5, false: 1}[testing.Short()] {
+			p := newGroupPlan(receiver, "map", 10)
+			p.Runs, p.Seed, p.Events, p.Messages[6].Bad = true, uint64(call), map[int]string{call: event}, step
+			w := simulate(t, p)
+			if happened = call <= w.calls; len(w.violations) > 0 {
+				t.Fatalf("%s%s", p, w.violations)
+			}
+			kept := slices.DeleteFunc(w.writes, func(w *write) bool { return !w.kept })
+			if failed := w.messagesWith(stored); !byOperator && (len(failed) != 1 || len(kept) != len(p.Messages)) {
+				t.Fatalf("%sstored %v, kept %v", p, failed, kept)
+			}
+		}
+	}
+}
+
+func TestPoisonIsHeldWithoutItsRun(t *testing.T) {
+	for i := range 12 {
+		p := newGroupPlan(table, "map", 12)
+		name := p.Messages[4+i/2].Name
+		p.Runs, p.Poison = true, []string{"map ", "producer "}[i%2]+name
+		if w := simulate(t, p); len(w.violations) > 0 || !slices.Equal(w.messagesWith(held), []string{name}) {
+			t.Errorf("%s: held %v; %s", p.Poison, w.messagesWith(held), w.violations)
+		}
+	}
+}
+
+func TestWhichWorkflowsHaveRuns(t *testing.T) {
+	for _, test := range []struct {
+		setting, value, receiver, service string
+		runs                              bool
+	}{
+		{"pool", "1", table, "map", true},
+		{"pool", "1", appended, "filter", true},
+		{"window", "16", queue, "map", true},
+		{"pool", "1", queue, "map", false},
+		{"pool", "2", table, "map", false},
+		{"pool", "1", table, "now", false},
+		{"pool", "1", table, "write", false},
+		{"acknowledge", "early", table, "map", false},
+		{"history", "payloads", table, "map", false},
+	} {
+		p := newGroupPlan(test.receiver, test.service, 100)
+		p.Runs, p.Settings = true, map[string]string{test.setting: test.value}
+		if w := simulate(t, p); len(w.violations) > 0 || w.endedAsRecords() > 0 != test.runs {
+			t.Errorf("%+v: %d messages were records; %s", test, w.endedAsRecords(), w.violations)
+		}
+	}
+}

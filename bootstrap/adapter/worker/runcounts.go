@@ -1,0 +1,71 @@
+package worker
+
+import (
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+)
+
+// This file has the counts and the history of records. Those of their steps are recorded at the end: a task would record them again.
+
+// countDelivered records for records that are done what the effects of their state machines would have: counts, times and the history.
+func countDelivered(l *Loop, records []*runRecord) {
+	w := l.Workflow
+	l.begun.Add(int64(len(records)))
+	w.Stats.Count(flow.PartProduced, len(records))
+	w.Stats.CountNewParts(len(records))
+	w.Stats.Outflow.Deliver(time.Now())
+	watch, end := stats.NewStopwatch("", l.term.name), stats.Now()
+	for _, r := range records {
+		watch.MessageID = r.id
+		w.Stats.FirstDelivery()
+		for i := range r.results {
+			w.Services[i].Counts.Done()
+			watch.Report(&w.Services[i].Probe, r.results[i].start, r.results[i].end)
+		}
+		watch.Report(&w.Producer.Probe, r.write.start, r.write.end)
+		w.Stats.Observe(&flow.Note{Kind: flow.NoteProduced})
+		watch.Report(&w.Step.Probe, r.workStart, end)
+		r.trail.recordDelivered(r)
+	}
+}
+
+// openRecordTrail is openTrail for a record.
+func openRecordTrail(r *runRecord) *trail {
+	w, term := r.loop.Workflow, r.loop.term
+	if term.Recorder == nil || w.Config.History == spec.HistoryOff {
+		return nil
+	}
+	subject := ports.Subject{MessageID: r.id, Workflow: w.Config.ID, Term: term.name, Received: r.progress.received()}
+	opened := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker}
+	if w.Config.Consumer.Track != nil {
+		opened.parts = &partTrail{}
+	}
+	opened.describe([]ports.Batch{r.delivery.Batch})
+	opened.Add(ports.Event{Kind: ports.EventReceived, Step: w.Policy.Consumer, Parts: 1})
+	return opened
+}
+
+// recordDelivered adds all that has followed the reception of a record.
+func (r *trail) recordDelivered(record *runRecord) {
+	if r == nil {
+		return
+	}
+	w := record.loop.Workflow
+	for i := range record.results {
+		result, step := &record.results[i], w.Services[i].ID
+		r.Add(ports.Event{Kind: ports.EventStarted, Step: step, At: stats.TimeAt(result.start)})
+		r.Add(ports.Event{Kind: ports.EventService, Step: step, Parts: 1, At: stats.TimeAt(result.end)})
+		r.findKeys(result.draft.Batches())
+	}
+	r.Add(ports.Event{Kind: ports.EventStarted, Step: w.Producer.ID, At: stats.TimeAt(record.write.start)})
+	for _, a := range record.write.answers {
+		r.answer(a)
+	}
+	r.Add(ports.Event{Kind: ports.EventProduce, Step: w.Producer.ID, Parts: 1, At: stats.TimeAt(record.write.end)})
+	r.fates[flow.PartReceived], r.fates[flow.PartProduced] = 1, 1
+	r.Add(ports.Event{Kind: ports.EventEnd, Outcome: ports.OutcomeDelivered, Fates: r.fates[:]})
+}

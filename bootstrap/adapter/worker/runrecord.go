@@ -1,0 +1,216 @@
+package worker
+
+import (
+	"context"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// runRecord is a message of a run. It keeps the results of its steps, so that it can become a task at any stage without repeating a step.
+// One goroutine at a time has it; others may only use what inflight.Owner offers.
+type runRecord struct {
+	loop *Loop
+	id   string
+	// delivery keeps its batch unchanged, because the steps get copies.
+	delivery *ports.Delivery
+	claim    *inflight.Claim
+	place    *place
+	// predecessor is that of queueState.
+	predecessor *string
+	stage       recordStage
+
+	// encoded is the payload of its entry in the mirror, and the other three are in its envelope.
+	plan       *flow.RunPlan
+	occurrence string
+	trace      component.TraceContext
+	encoded    []byte
+
+	// results has those of the services that it has passed. write is valid from recordWritten on.
+	results []serviceResult
+	write   recordWrite
+
+	// cameFrom is that of messageLog.
+	cameFrom string
+	// trail is nil without a history. It has only the reception until the record is done.
+	trail    *trail
+	progress progress
+	// work and workStart, a value of stats.Now, are valid from recordBegun on.
+	work      stats.Work
+	workStart time.Duration
+	// catchingUp is set while its task is given the results.
+	catchingUp bool
+}
+
+// recordStage is how far a record has come.
+type recordStage uint8
+
+const (
+	// recordLoaded: only this node has it.
+	recordLoaded recordStage = iota
+	// recordReceived: the mirror has it.
+	recordReceived
+	// recordBegun: a worker has taken it.
+	recordBegun
+	// recordProducing: the mirror has what it needs before a write.
+	recordProducing
+	// recordWritten: the producer has attempted it.
+	recordWritten
+)
+
+// serviceResult is what a service has returned for a record. start and end are values of stats.Now.
+type serviceResult struct {
+	draft      payload.Draft
+	err        error
+	start, end time.Duration
+	// taken is set when a task has used the result. A retry calls the service.
+	taken bool
+}
+
+// recordWrite is what the producer has returned for a record. start and end are values of stats.Now.
+type recordWrite struct {
+	err        error
+	answers    []ports.Answer
+	start, end time.Duration
+}
+
+// Digest implements inflight.Owner.
+func (*runRecord) Digest() string { return "" }
+
+// Progress implements inflight.Owner.
+func (r *runRecord) Progress() inflight.Progress {
+	w := r.loop.Workflow
+	shown := r.progress.describe(w)
+	if shown.Route = w.Policy.Route.String(); shown.Producing && len(w.Services) > 0 {
+		shown.Step = w.Services[len(w.Services)-1].ID
+	}
+	return shown
+}
+
+func (r *runRecord) orders() operatorOrders { return operatorOrders{claim: r.claim} }
+
+// needsTask reports whether something has happened to the message that only its state machine can decide about.
+func (r *runRecord) needsTask() bool {
+	revoked := r.delivery.Revoked
+	return r.orders().hasOrder() || r.claim.SentElsewhere() || revoked != nil && revoked()
+}
+
+// reception returns the change that adds the record to the mirror.
+func (r *runRecord) reception(ctx context.Context) cluster.Op {
+	if r.delivery.Persist != nil {
+		r.delivery.Persist(ctx)
+	}
+	return ports.Received(ports.Entry{Entry: cluster.Entry{MessageID: r.id, WorkflowID: r.loop.Workflow.Config.ID, Payload: r.encoded}})
+}
+
+// content returns the record as its last service has left it. That result must have one part.
+func (r *runRecord) content() ports.Batch {
+	if len(r.results) == 0 {
+		return r.delivery.Batch
+	}
+	return r.results[len(r.results)-1].draft.Batches()[0]
+}
+
+// release frees what a record has after its end, except its place in the window.
+func (r *runRecord) release() {
+	r.loop.term.Table.End(r.id, inflight.Ending{Outcome: ports.OutcomeDelivered})
+	r.claim.Release()
+	r.delivery.Memory.Release()
+	r.work.End(len(r.encoded))
+}
+
+// toTask returns the task that continues with the message. That has been loaded, and told of its reception. It uses the results of the
+// services when it reaches them. From recordProducing on, use worker.catchUp instead.
+func (r *runRecord) toTask() *task {
+	t := r.loop.deliveryTask(r.delivery, record.Ticket{})
+	t.fromRun, t.claim, t.operator, t.place, t.trail = r, r.claim, r.orders(), r.place, r.trail
+	t.log.cameFrom = r.cameFrom
+	t.counting = counting{open: true, isNew: true}
+	t.progress.setReceived(r.progress.received())
+	t.claim.Carry(nil, nil)
+	t.start(flow.Delivered(&r.loop.Workflow.Policy, t.arrival(), t.payload, &flow.Known{}))
+	t.advance()
+	if _, receives := t.request.(flow.Receive); receives && r.stage >= recordReceived {
+		t.offered = true
+		t.queued.enterBehind(r.predecessor)
+		t.step(flow.Event{Ahead: true})
+	}
+	return t
+}
+
+// catchUp returns the tasks of records. Each has been given all the results of its record, even in a workflow that stops.
+func (w *worker) catchUp(records ...*runRecord) []*task {
+	tasks := make([]*task, len(records))
+	for i, r := range records {
+		t := r.toTask()
+		w.attach(t)
+		r.catchingUp = true
+		for t.needsResultOf(r) {
+			t.step(t.resultFrom(r))
+		}
+		r.catchingUp = false
+		if order, produces := t.request.(flow.Produce); produces && r.stage == recordWritten {
+			t.progress.producing.Store(true)
+			t.timing.produceStart = t.timing.produceStart.Including(r.write.end - r.write.start)
+			t.group.written = []*write{{task: t, order: &order, err: r.write.err, answers: r.write.answers}}
+			t.advance()
+		}
+		w.putDown(t)
+		tasks[i] = t
+	}
+	return tasks
+}
+
+// needsResultOf reports whether a record has passed the current request of its task, which precedes the write.
+func (t *task) needsResultOf(r *runRecord) bool {
+	switch request := t.request.(type) {
+	case flow.Turn, flow.Save:
+		return true
+	case flow.Serve:
+		return request.Service < len(r.results) && !r.results[request.Service].taken
+	case flow.RecordProducing:
+		return r.stage >= recordProducing
+	}
+	return false
+}
+
+func (t *task) resultFrom(r *runRecord) flow.Event {
+	if _, is := t.request.(flow.RecordProducing); is {
+		t.deferred = t.changes() // the result of the last service would reset the state of the entry
+		return flow.Event{}
+	}
+	e := t.dispatch(t.request)
+	if e.Result != flow.OK && r.stage == recordWritten { // the task will not reach the write, and so would not know of it
+		t.loop.term.Table.MarkSent(t.id)
+	}
+	return e
+}
+
+// The methods below are for the task of a record. r is nil for any other task.
+
+// isAhead reports whether the record has already passed the current request, so that nothing may interrupt that.
+func (r *runRecord) isAhead() bool { return r != nil && r.catchingUp }
+
+// takeResult returns nil unless the record has passed a service, and its task has not.
+func (r *runRecord) takeResult(service int) *serviceResult {
+	if r == nil || service >= len(r.results) || r.results[service].taken {
+		return nil
+	}
+	r.results[service].taken = true
+	return &r.results[service]
+}
+
+// timeIn returns how long the result has taken that takeResult would return.
+func (r *runRecord) timeIn(service int) time.Duration {
+	if r == nil || service >= len(r.results) || r.results[service].taken {
+		return 0
+	}
+	return r.results[service].end - r.results[service].start
+}
