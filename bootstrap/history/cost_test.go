@@ -17,14 +17,14 @@ func recordLines(h *History, trails []ports.Trail, fates []int32) {
 		trails[i].Describe(ports.Description{File: "export.txt", Source: "/srv/understudy/in/export.txt"})
 		trails[i].Add(ports.Event{Kind: ports.EventReceived, Step: "consumer", Parts: 1})
 	}
-	h.writer.drain()
+	h.writer.drain(0)
 	for _, t := range trails {
 		t.Add(ports.Event{Kind: ports.EventStarted, Step: "mapping"})
 		t.Add(ports.Event{Kind: ports.EventService, Step: "mapping", Parts: 1})
 		produce(t, nil)
 		t.Add(ports.Event{Kind: ports.EventEnd, Outcome: ports.OutcomeDelivered, Fates: fates})
 	}
-	h.writer.drain()
+	h.writer.drain(0)
 }
 
 // lineRecorder returns a function that records a thousand lines, on a node that has a secret.

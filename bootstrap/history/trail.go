@@ -368,6 +368,12 @@ func (t *trail) keep(payload []byte, put func(*bulk)) {
 	}
 }
 
+func (t *trail) hasOnlyReception() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.events) == 0 || len(t.events) == 1 && t.events[0].kind == ports.EventReceived
+}
+
 // take returns what the trail has collected, which leaves the queue. It copies the events into buffer, so that the next ones fit into room.
 func (t *trail) take(buffer []event) (p pending) {
 	t.mu.Lock()

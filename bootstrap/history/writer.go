@@ -14,6 +14,8 @@ import (
 const (
 	// writeInterval is the least time between two rounds of writing. An event after a pause is written at once.
 	writeInterval = 20 * time.Millisecond
+	// maxRunDelay is how long the reception of a message in a run waits for its end, so that the two make one record.
+	maxRunDelay = 500 * time.Millisecond
 	// A block ends at either limit. A search decodes whole blocks.
 	blockRecords, blockBytes = 128, 128 << 10
 	// recordEvents and chunkSize keep a record, and so a block, smaller than a transfer between nodes.
@@ -27,6 +29,8 @@ type writer struct {
 	// recordedLoss is the part of queue.lost that gap records have.
 	recordedLoss uint64
 	spare        []*trail
+	// delayed are the trails that have left the queue, and wait for maxRunDelay.
+	delayed []*trail
 	// taken is what writeTrails has taken from its trails, and takenEvents has room for the events.
 	taken       []pending
 	takenEvents [blockRecords][usualEvents]event
@@ -64,16 +68,18 @@ func (w *writer) run(ctx context.Context) {
 	for wake := w.history.queue.wake; ; {
 		select {
 		case <-wake:
-			w.drain()
+			w.drain(maxRunDelay)
 			wake = nil
 			pause.Reset(writeInterval)
 		case <-pause.C:
-			wake = w.history.queue.wake
+			if wake = w.history.queue.wake; len(w.delayed) > 0 {
+				w.history.queue.signal()
+			}
 		case done := <-w.flushes:
-			w.drain()
+			w.drain(0)
 			close(done)
 		case <-ctx.Done():
-			w.drain()
+			w.drain(0)
 			return
 		}
 	}
@@ -95,8 +101,9 @@ func (w *writer) flush(ctx context.Context) bool {
 	}
 }
 
-func (w *writer) drain() {
-	trails := w.history.queue.swap(w.spare)
+// drain writes the queued trails, except the receptions in runs that are younger than runDelay.
+func (w *writer) drain(runDelay time.Duration) {
+	trails := w.withoutDelayed(w.history.queue.swap(w.spare), time.Now().Add(-runDelay))
 	slices.SortStableFunc(trails, func(a, b *trail) int { return strings.Compare(a.subject.Workflow, b.subject.Workflow) })
 	for rest := trails; len(rest) > 0; {
 		n := 1
@@ -109,6 +116,20 @@ func (w *writer) drain() {
 	clear(trails)
 	w.spare = trails[:0]
 	w.recordGap()
+}
+
+// withoutDelayed returns the trails that are due, among the delayed and the queued ones. It delays the others.
+func (w *writer) withoutDelayed(queued []*trail, openedAfter time.Time) []*trail {
+	all := slices.Insert(queued, 0, w.delayed...)
+	clear(w.delayed)
+	w.delayed = w.delayed[:0]
+	return slices.DeleteFunc(all, func(t *trail) bool {
+		delays := t.subject.InRun && t.opened.After(openedAfter) && t.hasOnlyReception()
+		if delays {
+			w.delayed = append(w.delayed, t)
+		}
+		return delays
+	})
 }
 
 // writeTrails writes trails of one workflow. Chunks get blocks of their own, which a store.Scan skips.

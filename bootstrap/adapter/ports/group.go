@@ -73,6 +73,8 @@ type Write struct {
 	// Context has the Call of this message, and ends with the context of the group.
 	Context context.Context
 	Batch   Batch
+	// Term is set for a record of a run, whose batch lacks MetaTerm. Setting that copies all its metadata, which a producer may not need.
+	Term string
 }
 
 // ErrNotAttempted is the result of a message of a group that the receiver certainly does not have. It is produced again, and that does not

@@ -22,6 +22,8 @@ type Subject struct {
 	Received time.Time
 	// Parent is the message that this one was split off, and Original the one that it is a copy of. Both may be empty.
 	Parent, Original string
+	// InRun says that the message is likely to end within a moment, and has no other events until then.
+	InRun bool
 }
 
 // Trail takes what happens to one message. It is safe for concurrent use.

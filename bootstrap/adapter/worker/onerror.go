@@ -37,7 +37,7 @@ func (p *write) serveAndProduce(ctx context.Context, given ports.Batch) error {
 		if err := p.interruptionError(); err != nil {
 			return err
 		}
-		p.loop.stamp(b, record.HandledID(id, i+1, p.order.Format), p.order.Scope, p.order.Duplicate)
+		p.stamp(b, record.HandledID(id, i+1, p.order.Format), p.order.Duplicate)
 		attempt := p.watchProducer(b)
 		err := p.producer.Produce(withAttempt(ctx, attempt), b)
 		attempt.End(err)

@@ -223,7 +223,7 @@ func (p *write) label() (b ports.Batch, err error) {
 	if p.order.Place != nil {
 		b.SetPlaces(func(int) (index, total int) { return p.order.Place.Index, p.order.Place.Total })
 	}
-	p.loop.stamp(b, p.order.ID, p.order.Scope, p.order.Duplicate)
+	p.stamp(b, p.order.ID, p.order.Duplicate)
 	if p.order.Cause != nil {
 		b.ClearErr()
 		b.DropCredentials(p.loop.Workflow.Credentials.readOnError)
@@ -233,10 +233,10 @@ func (p *write) label() (b ports.Batch, err error) {
 }
 
 // stamp sets the metadata by which a receiver recognises a repeat and an old master.
-func (l *Loop) stamp(b ports.Batch, id string, scope ports.KeyScope, duplicate bool) {
+func (p *write) stamp(b ports.Batch, id string, duplicate bool) {
 	b.SetMeta(ports.MetaMessageID, id)
-	b.SetKeyScope(scope)
-	b.SetMeta(ports.MetaTerm, l.term.name)
+	b.SetKeyScope(p.order.Scope)
+	b.SetMeta(ports.MetaTerm, p.loop.term.name)
 	if duplicate {
 		b.SetMeta(ports.MetaPossibleDuplicate, "true")
 	}

@@ -39,7 +39,7 @@ func openRecordTrail(r *runRecord) *trail {
 	if term.Recorder == nil || w.Config.History == spec.HistoryOff {
 		return nil
 	}
-	subject := ports.Subject{MessageID: r.id, Workflow: w.Config.ID, Term: term.name, Received: r.progress.received()}
+	subject := ports.Subject{MessageID: r.id, Workflow: w.Config.ID, Term: term.name, Received: r.progress.received(), InRun: true}
 	opened := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker}
 	if w.Config.Consumer.Track != nil {
 		opened.parts = &partTrail{}

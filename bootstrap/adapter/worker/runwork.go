@@ -185,9 +185,10 @@ func (w *worker) writesOfRun(ctx context.Context, records []*runRecord) []ports.
 		r.progress.producing.Store(true)
 		r.progress.setStep(&l.Workflow.Producer.ID)
 		b := r.content().Copy()
-		l.stamp(b, r.id, r.plan.Scope(r.id, r.occurrence), false)
+		b.SetMeta(ports.MetaMessageID, r.id)
+		b.SetKeyScope(r.plan.Scope(r.id, r.occurrence))
 		call := ports.WithCall(ports.WithTrace(ctx, r.trace), func(c *ports.Call) { c.Format, c.Answer = r.plan.Format, r.keepAnswer })
-		writes[i] = ports.Write{Batch: b, Context: call}
+		writes[i] = ports.Write{Batch: b, Context: call, Term: l.term.name}
 	}
 	return writes
 }

@@ -63,7 +63,7 @@ func (p *producer) ProduceGroup(ctx context.Context, group ports.Group) []error 
 		if err != nil {
 			break
 		}
-		write, err := p.in.convert(from.Context, messages, nil) //nolint:contextcheck // each message has its own
+		write, err := p.in.convert(from.Context, messages, p.withTerm(messages, from.Term)) //nolint:contextcheck // each message has its own
 		if err != nil {
 			break
 		}
@@ -87,6 +87,26 @@ func (p *producer) ProduceGroup(ctx context.Context, group ports.Group) []error 
 		}
 	}
 	return results
+}
+
+// withTerm gives messages a ports.Write.Term, or returns the function that gives it to their parts.
+func (p *producer) withTerm(messages service.MessageBatch, name string) (adjust func(*component.Message)) {
+	if name == "" {
+		return nil
+	}
+	if term, err := component.ParseTerm(name); err == nil && p.in.ignoresMetadata() {
+		return func(part *component.Message) { part.Term = term }
+	}
+	for _, m := range messages {
+		m.MetaSetMut(ports.MetaTerm, name)
+	}
+	return nil
+}
+
+// ignoresMetadata reports whether neither the producer nor an expression in its options reads the metadata of a part.
+func (in *Instance) ignoresMetadata() bool {
+	producer, can := in.Component.(interface{ IgnoresMetadata() bool })
+	return can && !in.External && producer.IgnoresMetadata()
 }
 
 // ForwardGroup is ProduceGroup for a wrapper of a producer. It passes on the first n messages, and does not attempt the others.
@@ -125,7 +145,8 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 	var metadata map[string]any
 	late := ports.CallOf(ctx).Writes.Unanswered && ports.InDoubt.Marks(!in.forgetsKeys())
 	for i, m := range messages {
-		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
+		// The parts of a large split have the same metadata, and a producer only reads it.
+		if !in.ignoresMetadata() && (metadata == nil || !hasMetadata(m, metadata)) {
 			metadata = metadataOf(m)
 		}
 		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, component.FormatNewest)

@@ -144,6 +144,9 @@ func (p *producer) Grouping() component.Grouping { return p.appender.Grouping() 
 // TakesRuns returns ports.Ledger.TakesRuns.
 func (*producer) TakesRuns() bool { return true }
 
+// IgnoresMetadata reports whether the path has no expressions.
+func (p *producer) IgnoresMetadata() bool { return p.fixed != "" }
+
 // ProduceGroup implements component.GroupProducer.
 func (p *producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	return component.InRuns(group, p.place, func(run []appending.Part) []error {
