@@ -345,3 +345,38 @@ func TestUnknownMessageNamesTheUnreachableNode(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestReceptionInARunWaitsForItsEnd(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		master := n.start("a")
+		receiveInRun := func(number int) ports.Trail {
+			trail := master.Open(ports.Subject{MessageID: orderID(number), Workflow: "orders", Term: "1:a", InRun: true})
+			trail.Add(ports.Event{Kind: ports.EventReceived, Step: "consumer", Parts: 1})
+			return trail
+		}
+		isWritten := func() bool { return master.queue.weight.Load() == 0 }
+		quick := receiveInRun(1)
+		settle(maxRunDelay / 2)
+		if isWritten() {
+			t.Error("the reception was written at once")
+		}
+		finish(quick, ports.OutcomeDelivered)
+		settle(3 * writeInterval)
+		if !isWritten() {
+			t.Error("the end has waited too")
+		}
+		receiveInRun(2)
+		settle(2 * maxRunDelay)
+		if !isWritten() {
+			t.Error("a message that does not end is never written")
+		}
+		receiveInRun(3)
+		for number, want := range map[int]ports.Outcome{1: ports.OutcomeDelivered, 2: ports.OutcomeInFlight, 3: ports.OutcomeInFlight} {
+			shown, _, err := master.Show(t.Context(), &historyv1.ShowHistoryRequest{MessageId: orderID(number)})
+			must(t, err)
+			if shown.Message.Outcome != string(want) {
+				t.Errorf("message %d is %s, want %s", number, shown.Message.Outcome, want)
+			}
+		}
+	})
+}

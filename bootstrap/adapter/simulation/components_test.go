@@ -28,7 +28,7 @@ func (f factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
 	if consumer.OrderBy != nil {
 		return keyTracker{master: f.master}, nil
 	}
-	if *traceFolder == "" {
+	if *traceFolder == "" && !f.world.Tracked {
 		return nil, nil
 	}
 	return orderTracker{}, nil
@@ -100,6 +100,9 @@ func (s service) Pure() bool { return !slices.Contains([]string{"call", "write",
 
 func (s service) Process(ctx context.Context, b ports.Batch) ([]ports.Batch, error) {
 	w, parts, size := s.master.world, partsOf(b), 100
+	if w.Tracked {
+		ports.CallOf(ctx).Answer(ports.Answer{Text: s.Type + " has left out nothing"})
+	}
 	defer w.call(s.master, "%s %v", s.Type, names(parts...))()
 	s.checkPrefetched(ctx, parts)
 	if s.master.crashOnPoison(s.Type, parts[0]); s.master.isDead() || !s.Pure() && w.fails("connect", parts[0].Name) {

@@ -63,7 +63,7 @@ type numbers struct {
 	// records has one for each event, by the id of its message. The number of an event is its time.
 	records map[string][]*historyv1.Record
 	events  int64
-	// texts has the same events without their times.
+	// texts has all that the history has got for each message, without the times.
 	texts map[string][]string
 	// refusedBy has the master that has last refused the content of a request. recounted is how many were repeated to another, which
 	// counts them again.
@@ -75,6 +75,9 @@ type numbers struct {
 	compared stats.Outcomes
 }
 
+// describes begins the text of a ports.Description, which has no place among the events.
+const describes = "describes "
+
 // countedHistory is a ports.Recorder and a ports.Trail that keeps the events.
 type countedHistory struct {
 	master  *master
@@ -82,12 +85,23 @@ type countedHistory struct {
 }
 
 func (h countedHistory) Open(s ports.Subject) ports.Trail { return countedHistory{h.master, s} }
-func (countedHistory) Describe(ports.Description)         {}
-func (countedHistory) Answer(ports.Answer)                {}
+func (h countedHistory) Describe(d ports.Description)     { h.addText(fmt.Sprintf("%s%v", describes, d)) }
+func (h countedHistory) Answer(a ports.Answer)            { h.addText(fmt.Sprintf("%v", a)) }
 func (countedHistory) Keep([]byte)                        {}
 func (countedHistory) KeepContent(ports.Content)          {}
 
+func (h countedHistory) addText(text string) {
+	w, id := h.master.world, h.subject.MessageID
+	defer w.lock()()
+	if w.numbers.texts == nil {
+		w.numbers.texts = map[string][]string{}
+	}
+	w.numbers.texts[id] = append(w.numbers.texts[id], text)
+}
+
 func (h countedHistory) Add(e ports.Event) {
+	e.At = time.Time{}
+	h.addText(fmt.Sprintf("%v", e))
 	w, id := h.master.world, h.subject.MessageID
 	defer w.lock()()
 	if e.Outcome != "" {
@@ -96,10 +110,7 @@ func (h countedHistory) Add(e ports.Event) {
 	n := &w.numbers
 	if n.records == nil {
 		n.records, n.refusedBy = map[string][]*historyv1.Record{}, map[string]*master{}
-		n.texts = map[string][]string{}
 	}
-	e.At = time.Time{}
-	n.texts[id] = append(n.texts[id], fmt.Sprintf("%v", e))
 	if by := n.refusedBy[id]; by != nil && by != h.master {
 		n.recounted++
 	}

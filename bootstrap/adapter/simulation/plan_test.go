@@ -72,6 +72,8 @@ type plan struct {
 	keyPlan `yaml:",inline"`
 	// Agent has the kinds of steps before which an agent sees the messages; see agent_test.go.
 	Agent []profiler.Kind `yaml:",flow,omitempty"`
+	// Tracked gives the messages a business key, and every third a trace context.
+	Tracked bool `yaml:",omitempty"`
 	// Counted says that the counts are checked; see numbers_test.go.
 	Counted bool `yaml:",omitempty"`
 	// Mutation is a fault that the model puts back in.

@@ -164,6 +164,9 @@ func (p *producer) gather(ctx context.Context, b ports.Batch) ([]*write, error) 
 func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (accepted []*write, result error) {
 	w, id, parts, format := p.master.world, b.Meta(ports.MetaMessageID), partsOf(b), ports.CallOf(ctx).Format()
 	defer func() {
+		if result == nil && w.Tracked {
+			ports.CallOf(ctx).Answer(ports.Answer{Destination: p.receiver, Text: id + " " + ports.TraceOf(ctx).Parent})
+		}
 		if result != nil && !component.IsContent(result) {
 			defer w.lock()()
 			w.note(unanswered, id)

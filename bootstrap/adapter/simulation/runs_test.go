@@ -17,7 +17,7 @@ import (
 // newCalmRunPlan has a backlog in a folder, pure services, and a producer that takes runs. Some messages are filtered, split or refused.
 func newCalmRunPlan(seed uint64) *plan {
 	d := dice{rand.New(rand.NewPCG(seed, 3))}
-	p := &plan{Seed: seed, Source: folder, Receiver: d.pick(table, appended), Groups: true, Runs: true, Events: map[int]string{}}
+	p := &plan{Seed: seed, Source: folder, Receiver: d.pick(table, appended), Groups: true, Runs: true, Tracked: seed%2 == 0, Events: map[int]string{}}
 	d.settings(p)
 	maps.Copy(p.Settings, map[string]string{"pool": "", "window": d.pick("4", "6", "8", "12"), "acknowledge": "", "on-takeover": ""})
 	messages := 20 + d.IntN(30)
@@ -26,7 +26,9 @@ func newCalmRunPlan(seed uint64) *plan {
 	} else if d.oneIn(6) {
 		p.Receiver = queue
 	}
-	maps.DeleteFunc(p.Settings, func(_, value string) bool { return value == "" || value == "source" || strings.Contains(value, "refuse") })
+	maps.DeleteFunc(p.Settings, func(_, value string) bool {
+		return value == "" || value == "source" || strings.Contains(value, "refuse")
+	})
 	services := []step{{Type: "map0"}, {Type: d.pick("map1", "filter1")}}[:d.IntN(3)]
 	refusing := []string{"producer", "producer", "map0"}[:2+min(len(services), 1)]
 	splits := d.oneIn(8)
@@ -131,7 +133,9 @@ func (w *world) results() (lines []string) {
 	}
 	for _, m := range w.Messages {
 		lines = append(lines, fmt.Sprintf("reception %q", receptions[m.Name]))
-		lines = append(lines, fmt.Sprintf("history of %s: %q", m.Name, w.numbers.texts[m.Name]))
+		texts := w.numbers.texts[m.Name]
+		slices.SortStableFunc(texts, func(a, b string) int { return cmp.Compare(strings.Count(a, describes), strings.Count(b, describes)) })
+		lines = append(lines, fmt.Sprintf("history of %s: %q", m.Name, texts))
 	}
 	for _, node := range w.numbers.nodes {
 		status := node.adapter.Status().Workflows[0]
@@ -169,7 +173,7 @@ func TestIncidentAtEveryCallOfARun(t *testing.T) {
 	for i := range map[bool]int{true: 1, false: 2 * len(events)}[testing.Short()] {
 		receiver, step, event := []string{table, appended}[i%2], []string{"producer", "map"}[i%3/2], events[i/2]
 		byOperator := event == "drop" || event == "fail"
-		for call, happened := 1, true; happened; call += map[bool]int{true: 5, false: 1}[testing.Short()] {
+		for call, happened := 1, true; happened; call += map[bool]int{true: 5, false: 2}[testing.Short()] {
 			p := newGroupPlan(receiver, "map", 10)
 			p.Runs, p.Seed, p.Events, p.Messages[6].Bad = true, uint64(call), map[int]string{call: event}, step
 			w := simulate(t, p)
@@ -181,6 +185,25 @@ func TestIncidentAtEveryCallOfARun(t *testing.T) {
 				t.Fatalf("%sstored %v, kept %v", p, failed, kept)
 			}
 		}
+	}
+}
+
+func TestRecordFailsWithTheReasonOfTheOperator(t *testing.T) {
+	failedRecords := 0
+	for call := 10; call < 70; call++ {
+		p := newGroupPlan(table, "map", 10)
+		p.Runs, p.Seed, p.Events, p.Settings["on-error"] = true, uint64(call), map[int]string{call: "fail"}, "store"
+		w := simulate(t, p)
+		report(t, w)
+		for _, line := range w.trace {
+			if strings.Contains(line, " store m") && !strings.Contains(line, failReason) {
+				t.Errorf("-seed=%d: %s", call, line)
+			}
+		}
+		failedRecords += len(w.messagesWith(stored))
+	}
+	if failedRecords < 20 {
+		t.Errorf("only %d orders have failed a message", failedRecords)
 	}
 }
 

@@ -2,6 +2,7 @@ package simulation_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -90,6 +91,9 @@ func (c *consumer) next(ctx context.Context) *ports.Delivery {
 	}
 	if w.Restamps {
 		m.Sent, d.Digest = w.calls, ports.AnyContent
+	}
+	if w.Tracked && i%3 == 0 {
+		d.Trace.Parent = fmt.Sprintf("00-%032x-%016x-01", i+1, i+1)
 	}
 	d.Batch = newBatch(m, respond)
 	partition, inOrder := w.Groups && w.Source == folder, ports.CallOf(ctx).InOrder

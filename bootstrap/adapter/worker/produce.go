@@ -20,6 +20,8 @@ type write struct {
 	*task
 	order *flow.Produce
 	err   error
+	// alone says that its group has had no other write, so a failure is its own.
+	alone bool
 	// attempt is nil unless the workflow is watched.
 	attempt *watch.Attempt
 	// answers are those of its receivers in a group, where the history of the message may still be at an earlier batch.
@@ -34,9 +36,7 @@ func (t *task) produce(r *flow.Produce) (e flow.Event) {
 		p = t.group.takeWritten()
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		for _, a := range p.answers {
-			t.trail.answer(a)
-		}
+		t.trail.answerAll(p.answers)
 	} else if !t.worker.acquireSlot(t.worker.ctx, true) {
 		return t.interruptionOr(halted(t.loop.stopping()))
 	} else if e = t.interruption(); e.Result != flow.OK {
@@ -61,7 +61,7 @@ func (t *task) produce(r *flow.Produce) (e flow.Event) {
 	switch {
 	case errors.Is(p.err, component.ErrNotSent):
 		e = t.interruptionOr(halted(t.loop.stopping()))
-	case shared && flow.ConcernsGroup(p.err):
+	case shared && !p.alone && flow.ConcernsGroup(p.err):
 		e = flow.Event{Result: flow.InDoubt, Err: p.err}
 	case p.err != nil:
 		t.producer.Counts.Failed(p.err)

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -58,14 +59,48 @@ func (r *trail) recordDelivered(record *runRecord) {
 	for i := range record.results {
 		result, step := &record.results[i], w.Services[i].ID
 		r.Add(ports.Event{Kind: ports.EventStarted, Step: step, At: stats.TimeAt(result.start)})
+		r.answerAll(result.answers)
 		r.Add(ports.Event{Kind: ports.EventService, Step: step, Parts: 1, At: stats.TimeAt(result.end)})
-		r.findKeys(result.draft.Batches())
 	}
 	r.Add(ports.Event{Kind: ports.EventStarted, Step: w.Producer.ID, At: stats.TimeAt(record.write.start)})
-	for _, a := range record.write.answers {
-		r.answer(a)
-	}
+	r.answerAll(record.write.answers)
 	r.Add(ports.Event{Kind: ports.EventProduce, Step: w.Producer.ID, Parts: 1, At: stats.TimeAt(record.write.end)})
 	r.fates[flow.PartReceived], r.fates[flow.PartProduced] = 1, 1
 	r.Add(ports.Event{Kind: ports.EventEnd, Outcome: ports.OutcomeDelivered, Fates: r.fates[:]})
+}
+
+func (r *trail) answerAll(answers []ports.Answer) {
+	for _, a := range answers {
+		r.answer(a)
+	}
+}
+
+// answerList collects the answers of one call. It is safe for concurrent use, because an interrupted service may still answer.
+type answerList struct {
+	mu      sync.Mutex // guards the fields below
+	open    bool
+	answers []ports.Answer
+}
+
+func (l *answerList) begin() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = true
+}
+
+// add returns false unless a call has begun and not ended.
+func (l *answerList) add(a ports.Answer) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open {
+		l.answers = append(l.answers, a)
+	}
+	return l.open
+}
+
+func (l *answerList) end() (answers []ports.Answer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	answers, l.answers, l.open = l.answers, nil, false
+	return answers
 }

@@ -68,17 +68,19 @@ const (
 // serviceResult is what a service has returned for a record. start and end are values of stats.Now.
 type serviceResult struct {
 	draft      payload.Draft
+	answers    []ports.Answer
 	err        error
 	start, end time.Duration
 	// taken is set when a task has used the result. A retry calls the service.
 	taken bool
 }
 
-// recordWrite is what the producer has returned for a record. start and end are values of stats.Now.
+// recordWrite is what the producer has returned for a record. start and end are values of stats.Now, and alone is that of write.
 type recordWrite struct {
 	err        error
 	answers    []ports.Answer
 	start, end time.Duration
+	alone      bool
 }
 
 // Digest implements inflight.Owner.
@@ -159,7 +161,7 @@ func (w *worker) catchUp(records ...*runRecord) []*task {
 		if order, produces := t.request.(flow.Produce); produces && r.stage == recordWritten {
 			t.progress.producing.Store(true)
 			t.timing.produceStart = t.timing.produceStart.Including(r.write.end - r.write.start)
-			t.group.written = []*write{{task: t, order: &order, err: r.write.err, answers: r.write.answers}}
+			t.group.written = []*write{{task: t, order: &order, err: r.write.err, answers: r.write.answers, alone: r.write.alone}}
 			t.advance()
 		}
 		w.putDown(t)
@@ -187,6 +189,9 @@ func (t *task) resultFrom(r *runRecord) flow.Event {
 		return flow.Event{}
 	}
 	e := t.dispatch(t.request)
+	if order := t.operator.failing(); order != nil && r.stage == recordBegun { // the order may have cancelled the service
+		e, _ = t.failAsOrdered(order, t.request, e)
+	}
 	if e.Result != flow.OK && r.stage == recordWritten { // the task will not reach the write, and so would not know of it
 		t.loop.term.Table.MarkSent(t.id)
 	}
@@ -203,8 +208,9 @@ func (r *runRecord) takeResult(service int) *serviceResult {
 	if r == nil || service >= len(r.results) || r.results[service].taken {
 		return nil
 	}
-	r.results[service].taken = true
-	return &r.results[service]
+	result := r.results[service]
+	r.results[service] = serviceResult{taken: true} // the task frees the draft after the next service
+	return &result
 }
 
 // timeIn returns how long the result has taken that takeResult would return.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
@@ -98,8 +97,9 @@ func (w *worker) serveRecord(r *runRecord) serveOutcome {
 		s := &workflow.Services[i]
 		r.progress.setStep(&s.ID)
 		result := serviceResult{start: stats.Now()}
+		w.recordAnswers.begin()
 		result.draft, result.err = process(ctx, s.Service, r.plan.Serves[i], []ports.Batch{r.content()}, true)
-		result.end = stats.Now()
+		result.answers, result.end = w.recordAnswers.end(), stats.Now()
 		r.results = append(r.results, result)
 		switch made := &result.draft; {
 		case result.err != nil || len(made.Failed) > 0:
@@ -108,6 +108,9 @@ func (w *worker) serveRecord(r *runRecord) serveOutcome {
 			return servedFiltered
 		case made.Parts > 1 || len(made.Batches()) > 1 || made.Names[0] != 0 || r.content().Size() > maxRecordBytes:
 			return servedOther
+		}
+		if r.trail != nil { // an operator may search for it while its write waits
+			r.trail.findKeys(result.draft.Batches())
 		}
 	}
 	return servedWhole
@@ -147,7 +150,7 @@ func (w *worker) writeRun(records []*runRecord) {
 	}
 	ctx, cancel := w.limitCall()
 	defer cancel()
-	ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Stopping, c.Retrying = l.waiting, records[0].triesAgain })
+	ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Stopping = l.waiting })
 	start := stats.Now()
 	results := l.callGroup(ctx, w.writesOfRun(ctx, records))
 	end, attempts, failures := stats.Now(), 0, 0
@@ -156,6 +159,7 @@ func (w *worker) writeRun(records []*runRecord) {
 			continue
 		}
 		r.stage, r.write.err, r.write.start, r.write.end = recordWritten, results[i], start, end
+		r.write.alone = len(records) == 1 && ctx.Err() == nil
 		if attempts++; results[i] != nil {
 			failures++
 		}
@@ -194,8 +198,3 @@ func (w *worker) writesOfRun(ctx context.Context, records []*runRecord) []ports.
 }
 
 func (r *runRecord) keepAnswer(a ports.Answer) { r.write.answers = append(r.write.answers, a) }
-
-// triesAgain is ports.Call.Retrying.
-func (r *runRecord) triesAgain(failure error, pause time.Duration) {
-	r.progress.setRetry(&pendingRetry{failure: failure, next: time.Now().Add(pause)})
-}

@@ -139,7 +139,11 @@ func (r *trail) keysOf(part ports.PartName) (keys []ports.Key) {
 }
 
 // answer records what the receiver of the worker's current step has answered.
-func (w *worker) answer(a ports.Answer) { w.answered.Load().answer(a) }
+func (w *worker) answer(a ports.Answer) {
+	if !w.recordAnswers.add(a) {
+		w.answered.Load().answer(a)
+	}
+}
 
 func (r *trail) answer(a ports.Answer) {
 	switch {
