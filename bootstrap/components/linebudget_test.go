@@ -26,19 +26,15 @@ import (
 
 // meteredMirror counts what is committed. A commit takes simulated time, which passes only when the consumer has read ahead as far as it
 // may. So the sizes of the groups hardly vary, however busy the machine is.
-type meteredMirror struct{ commits, changes, bytes, done, results atomic.Int64 }
+type meteredMirror struct{ commits, bytes, done atomic.Int64 }
 
 func (m *meteredMirror) Commit(_ context.Context, ops []cluster.Op) ports.Committed {
 	for i := range ops {
 		m.bytes.Add(int64(ops[i].Size()))
-		switch {
-		case ops[i].Kind == cluster.OpDone:
+		if ops[i].Kind == cluster.OpDone {
 			m.done.Add(1)
-		case ops[i].Kind == cluster.OpStepped && !ports.IsMemo(ops[i].MessageID):
-			m.results.Add(1)
 		}
 	}
-	m.changes.Add(int64(len(ops)))
 	m.commits.Add(1)
 	count := len(ops)
 	return func(context.Context) []ports.CommitResult {
@@ -94,11 +90,11 @@ func TestBudgetOfALine(t *testing.T) {
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for _, budget := range []struct {
-		name, settings                           string
-		allocations, bytes, changes, mirrorBytes float64
+		name, settings     string
+		allocations, bytes float64
 	}{
-		{"in runs", "", 118, 10_800, 3.05, 1050},
-		{"in groups", "history: payloads, ", 188, 22_700, 4.05, 2500},
+		{"in runs", "", 122, 12_500},
+		{"in groups", "history: payloads, ", 188, 22_700},
 	} {
 		t.Run(budget.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -114,8 +110,7 @@ func TestBudgetOfALine(t *testing.T) {
 					{"allocations", float64(moved.allocations), budget.allocations},
 					{"allocated bytes", float64(moved.bytes), budget.bytes},
 					{"commits of the mirror", float64(moved.mirror.commits.Load()), 0.015},
-					{"changes of the mirror", float64(moved.mirror.changes.Load()), budget.changes},
-					{"bytes for the mirror, before it packs them", float64(moved.mirror.bytes.Load()), budget.mirrorBytes},
+					{"bytes for the mirror, before it packs them", float64(moved.mirror.bytes.Load()), 2500},
 				} {
 					used := item.count / lines
 					t.Logf("%.4g %s", used, item.what)
@@ -136,9 +131,6 @@ func TestProducerGetsTheMetadataOfTheEngineInARun(t *testing.T) {
 			`producer: {file: {path: 'DIR/out-${! @term == "1:test" }-${! meta("message-id") != "own" }', codec: lines}}`)
 		if readFile(t, filepath.Join(moved.dir, "out-true-true")) != moved.input {
 			t.Error("the output is not each line once, in order")
-		}
-		if inGroups := moved.mirror.results.Load(); inGroups > lines/2 {
-			t.Errorf("%d of %d lines were not in a run", inGroups, lines)
 		}
 	})
 }

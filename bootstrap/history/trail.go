@@ -141,6 +141,8 @@ type trail struct {
 	subject ports.Subject
 	// opened makes the times of the events monotonic.
 	opened time.Time
+	// ended is set by the event that ends the trail.
+	ended atomic.Bool
 
 	mu sync.Mutex
 	pending
@@ -296,6 +298,7 @@ func (t *trail) end(e event, from *ports.Event) {
 	}
 	e.ends, t.outcome, t.fates = true, from.Outcome, from.Fates
 	t.push(e)
+	t.ended.Store(true)
 }
 
 // Answer implements ports.Trail.
@@ -366,12 +369,6 @@ func (t *trail) keep(payload []byte, put func(*bulk)) {
 	} else if t.reserve(len(payload)) {
 		put(t.withBulk())
 	}
-}
-
-func (t *trail) hasOnlyReception() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.events) == 0 || len(t.events) == 1 && t.events[0].kind == ports.EventReceived
 }
 
 // take returns what the trail has collected, which leaves the queue. It copies the events into buffer, so that the next ones fit into room.

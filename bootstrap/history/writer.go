@@ -14,7 +14,7 @@ import (
 const (
 	// writeInterval is the least time between two rounds of writing. An event after a pause is written at once.
 	writeInterval = 20 * time.Millisecond
-	// maxRunDelay is how long the reception of a message in a run waits for its end, so that the two make one record.
+	// maxRunDelay is how long the events of a message in a run wait for its end, so that they make one record.
 	maxRunDelay = 500 * time.Millisecond
 	// A block ends at either limit. A search decodes whole blocks.
 	blockRecords, blockBytes = 128, 128 << 10
@@ -101,7 +101,7 @@ func (w *writer) flush(ctx context.Context) bool {
 	}
 }
 
-// drain writes the queued trails, except the receptions in runs that are younger than runDelay.
+// drain writes the queued trails, except the unfinished ones of runs that are younger than runDelay.
 func (w *writer) drain(runDelay time.Duration) {
 	trails := w.withoutDelayed(w.history.queue.swap(w.spare), time.Now().Add(-runDelay))
 	slices.SortStableFunc(trails, func(a, b *trail) int { return strings.Compare(a.subject.Workflow, b.subject.Workflow) })
@@ -124,7 +124,7 @@ func (w *writer) withoutDelayed(queued []*trail, openedAfter time.Time) []*trail
 	clear(w.delayed)
 	w.delayed = w.delayed[:0]
 	return slices.DeleteFunc(all, func(t *trail) bool {
-		delays := t.subject.InRun && t.opened.After(openedAfter) && t.hasOnlyReception()
+		delays := t.subject.InRun && t.opened.After(openedAfter) && !t.ended.Load()
 		if delays {
 			w.delayed = append(w.delayed, t)
 		}

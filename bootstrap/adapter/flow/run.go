@@ -6,18 +6,17 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A run is a sequence of new messages, its records, that pass the workflow together and without a Message each. That is possible because
 // the requests of a message are known in advance as long as it has one part and all of them succeed:
 //
-//	Load, Receive, Serve for each service, RecordProducing unless the producer is idempotent, Produce, Finish, Acknowledge
+//	Load, Receive, Serve and Save for each service, RecordProducing unless the producer is idempotent, Produce, Finish, Acknowledge
 //
 // A record that has any other result gets its Message after all, which is then given the results so far.
-//
-// A run leaves out Save. The mirror has its records as they were received, and the next master passes them through the services again.
 
-// allowsRuns reports whether that gives the same results, and whether only the source waits for a message.
+// allowsRuns reports whether the requests are those, and only the source waits for a message.
 func (p *Policy) allowsRuns() bool {
 	isImpure := func(s Service) bool { return !s.Pure }
 	hasPlainSource := p.Source.deliversAgain() && !p.Source.Waits() && !p.AllNodes
@@ -32,9 +31,27 @@ type RunPlan struct {
 	basis   Basis
 	cluster string
 	facts   runFacts
-	// envelope is basis.Envelope as it is recorded, with its Occurrence at occurrenceAt.
-	envelope     []byte
+	// received is basis.Envelope as it is recorded, and served that of a result.
+	received, served envelopeText
+}
+
+// envelopeText is an encoded envelope with the place of its Occurrence.
+type envelopeText struct {
+	text         []byte
 	occurrenceAt int
+}
+
+func newEnvelopeText(e record.Envelope) envelopeText {
+	text := e.Encode()
+	return envelopeText{text, bytes.LastIndex(text, []byte(e.Occurrence))}
+}
+
+// RecordEnvelope is what distinguishes the envelopes of records. Served is set for that of a result.
+type RecordEnvelope struct {
+	Occurrence string
+	Trace      component.TraceContext
+	Tracked    []uint64
+	Served     bool
 }
 
 // runFacts are the Facts that a RunPlan depends on.
@@ -50,8 +67,9 @@ func (p *Policy) PlanRun(cluster string, format ports.FormatVersion, idempotent 
 	}
 	reception := Reception{Cluster: cluster, Content: func() ports.Digest { return 0 }}
 	plan := &RunPlan{basis: p.Identify(&reception, Facts{Format: format, Idempotent: idempotent}), cluster: cluster, facts: runFacts{format, idempotent}}
-	plan.envelope = plan.basis.Envelope.Encode()
-	plan.occurrenceAt = bytes.LastIndex(plan.envelope, []byte(plan.basis.Envelope.Occurrence))
+	served := plan.basis.Envelope
+	served.HasOriginal = true
+	plan.received, plan.served = newEnvelopeText(plan.basis.Envelope), newEnvelopeText(served)
 	k := newKeys("any", &plan.basis.Envelope, format, false)
 	for i := range p.Services {
 		plan.Serves = append(plan.Serves, Serve{Service: i, Naming: k.naming(p.Route, p.Services[:i+1]), Pieces: p.pieces(i)})
@@ -79,11 +97,19 @@ func (p *RunPlan) Basis(occurrence string) Basis {
 	return b
 }
 
-// AppendEnvelope appends the envelope of Basis as it is recorded.
-func (p *RunPlan) AppendEnvelope(to []byte, occurrence string) []byte {
-	start := len(to)
-	to = append(to, p.envelope...)
-	copy(to[start+p.occurrenceAt:], occurrence) // all have the same length
+// AppendEnvelope appends the envelope of a record as it is recorded.
+func (p *RunPlan) AppendEnvelope(to []byte, own RecordEnvelope) []byte {
+	if own.Tracked != nil || own.Trace != (component.TraceContext{}) {
+		e := p.Basis(own.Occurrence).Envelope
+		e.Trace, e.Tracked, e.HasOriginal = own.Trace, own.Tracked, own.Served
+		return append(to, e.Encode()...)
+	}
+	common, start := p.received, len(to)
+	if own.Served {
+		common = p.served
+	}
+	to = append(to, common.text...)
+	copy(to[start+common.occurrenceAt:], own.Occurrence) // all have the same length
 	return to
 }
 

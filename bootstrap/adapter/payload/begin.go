@@ -38,6 +38,15 @@ func (o *Options) EncodeReceived(batch ports.Batch, format ports.FormatVersion, 
 	return (&encoder{Options: o}).complete(encoded, nil, envelope), err
 }
 
+// EncodeResult returns what TakeSnapshot would of a result without credentials and failures, with the result of EncodeReceived as its
+// original. The envelope has HasOriginal. It returns ports.ErrPayloadTooLarge if TakeSnapshot might leave the original out.
+func (o *Options) EncodeResult(batch ports.Batch, format ports.FormatVersion, original, envelope []byte) (encoded []byte, err error) {
+	defer ports.Recover("encoding for the mirror", &err)
+	appended := len(original) + len(envelope) + framing
+	encoded, err = o.Codec.MarshalUpTo([]ports.Batch{batch}, format, cmp.Or(o.Limit, math.MaxInt64)/2-int64(2*appended), appended)
+	return (&encoder{Options: o}).complete(encoded, original, envelope), err
+}
+
 // Edit describes what an operator has changed in a stored message.
 type Edit struct {
 	Found bool

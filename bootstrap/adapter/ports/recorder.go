@@ -22,7 +22,7 @@ type Subject struct {
 	Received time.Time
 	// Parent is the message that this one was split off, and Original the one that it is a copy of. Both may be empty.
 	Parent, Original string
-	// InRun says that the message is likely to end within a moment, and has no other events until then.
+	// InRun says that the message is likely to end within a moment.
 	InRun bool
 }
 

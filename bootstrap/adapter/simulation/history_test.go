@@ -30,6 +30,8 @@ type history struct {
 	repeats map[int][]string
 	// largestGroup is the most messages that the producer has got in one call.
 	largestGroup int
+	// records counts the messages that the producer has got in runs.
+	records int
 	// prefetched counts the calls of services that had a prefetched result.
 	prefetched int
 	// previewed counts the answers of the agent to calls with several messages.

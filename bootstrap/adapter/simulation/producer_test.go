@@ -80,6 +80,9 @@ func (p *producer) ProduceGroup(ctx context.Context, g ports.Group) []error {
 		}
 		return slices.Repeat([]error{errAway}, len(g.Writes))
 	}
+	if g.Writes[0].Term != "" {
+		w.records += len(g.Writes)
+	}
 	w.largestGroup = max(w.largestGroup, len(g.Writes))
 	confirm(all)
 	return results

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // newCalmRunPlan has a backlog in a folder, pure services, and a producer that takes runs. Some messages are filtered, split or refused.
@@ -77,20 +74,6 @@ func newRunPlan(seed uint64) *plan {
 	return p
 }
 
-// endedAsRecords counts the messages that were delivered after services, although the mirror has had no result of those.
-func (w *world) endedAsRecords() (count int) {
-	stepped := map[string]bool{}
-	for _, e := range w.mirror.whole() {
-		stepped[e.Op.MessageID] = stepped[e.Op.MessageID] || e.Op.Kind == cluster.OpStepped
-	}
-	for _, write := range w.writes {
-		if write.kept && write.step == "producer" && write.trail != "" && !stepped[messageOf(write.order)] {
-			count++
-		}
-	}
-	return count
-}
-
 func runSeeds(short, long uint64) (from, count uint64) {
 	if *onlySeed != 0 {
 		return *onlySeed, 1
@@ -104,15 +87,25 @@ func TestSimulationOfRuns(t *testing.T) {
 	for seed := from; seed < from+count; seed++ {
 		w := simulate(t, newRunPlan(seed))
 		report(t, w)
-		records += w.endedAsRecords()
+		records += w.records
 		for e, n := range w.excused {
 			excused[e] += n
 		}
 	}
 	t.Logf("%d schedules, %d records, excused: %v", count, records, excused)
 	if count > 1 && records < 2*int(count) {
-		t.Errorf("only %d messages of %d schedules have ended as records", records, count)
+		t.Errorf("only %d messages of %d schedules were records", records, count)
 	}
+}
+
+// payloadsOf returns the receptions and results of a message.
+func (m *mirror) payloadsOf(id string) (all []string) {
+	for _, e := range m.whole() {
+		if e.Op.MessageID == id && e.Op.Payload != nil {
+			all = append(all, fmt.Sprint(e.Op.Kind, e.Op.Step, e.Op.Receipt, string(e.Op.Payload)))
+		}
+	}
+	return all
 }
 
 // results returns all that a user can see of a run, except times and the order between different messages in the history.
@@ -125,14 +118,12 @@ func (w *world) results() (lines []string) {
 	slices.SortStableFunc(lines, func(a, b string) int { // the on-error and the producer have an order each
 		return cmp.Compare(strings.Count(a, onError), strings.Count(b, onError))
 	})
-	receptions := map[string][]byte{}
-	for _, e := range w.mirror.whole() {
-		if e.Op.Kind == cluster.OpReceived && !ports.IsMemo(e.Op.MessageID) && receptions[e.Op.MessageID] == nil {
-			receptions[e.Op.MessageID] = append([]byte(e.Op.Receipt+" "+e.Op.Step), e.Op.Payload...)
-		}
-	}
 	for _, m := range w.Messages {
-		lines = append(lines, fmt.Sprintf("reception %q", receptions[m.Name]))
+		payloads := w.mirror.payloadsOf(m.Name) // which results before the last one the mirror gets depends on the timing
+		lines = append(lines, fmt.Sprintf("mirror of %s at first: %q", m.Name, payloads[0]))
+		if m.Bad == "" && !w.filtered[m.Name] { // an edit has a time
+			lines = append(lines, fmt.Sprintf("mirror of %s at last: %q", m.Name, payloads[len(payloads)-1]))
+		}
 		texts := w.numbers.texts[m.Name]
 		slices.SortStableFunc(texts, func(a, b string) int { return cmp.Compare(strings.Count(a, describes), strings.Count(b, describes)) })
 		lines = append(lines, fmt.Sprintf("history of %s: %q", m.Name, texts))
@@ -158,12 +149,12 @@ func TestRunsChangeNoResult(t *testing.T) {
 		if difference := firstDifference(a.results(), b.results()); difference != "" {
 			t.Errorf("-seed=%d, with runs or without: %s", seed, difference)
 		}
-		if records += a.endedAsRecords(); b.endedAsRecords() > 0 {
+		if records += a.records; b.records > 0 {
 			t.Errorf("-seed=%d has records although its producer takes no runs", seed)
 		}
 	}
 	if count > 1 && records < 5*int(count) {
-		t.Errorf("only %d messages of %d schedules have ended as records", records, count)
+		t.Errorf("only %d messages of %d schedules were records", records, count)
 	}
 }
 
@@ -235,8 +226,8 @@ func TestWhichWorkflowsHaveRuns(t *testing.T) {
 	} {
 		p := newGroupPlan(test.receiver, test.service, 100)
 		p.Runs, p.Settings = true, map[string]string{test.setting: test.value}
-		if w := simulate(t, p); len(w.violations) > 0 || w.endedAsRecords() > 0 != test.runs {
-			t.Errorf("%+v: %d messages were records; %s", test, w.endedAsRecords(), w.violations)
+		if w := simulate(t, p); len(w.violations) > 0 || w.records > 0 != test.runs {
+			t.Errorf("%+v: %d messages were records; %s", test, w.records, w.violations)
 		}
 	}
 }

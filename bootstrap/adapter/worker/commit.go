@@ -130,7 +130,7 @@ func (l *Loop) applyResults(ctx context.Context, group, tasks []*task, all [][]p
 		case r.Err == nil && t.owesCommit: // its produce is under way
 			t.committed(results)
 		case r.Err == nil:
-			t.step(t.committed(results))
+			t.step(t.committed(results)) //nolint:contextcheck // ctx only bounds the commit
 		case receives && !errors.Is(r.Err, ports.ErrRefused):
 			postponed = min(postponed, slices.Index(group, t))
 		}

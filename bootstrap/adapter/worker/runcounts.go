@@ -10,7 +10,19 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
-// This file has the counts and the history of records. Those of their steps are recorded at the end: a task would record them again.
+// This file has the counts and the history of records. What a record has recorded, its task leaves out.
+
+// countServed records a result with which a record continues.
+func countServed(watch *stats.Stopwatch, s *Service, r *runRecord, result *serviceResult) {
+	s.Counts.Done()
+	watch.Report(&s.Probe, result.start, result.end)
+	if r.trail != nil {
+		r.trail.answerAll(result.answers)
+		r.trail.Add(ports.Event{Kind: ports.EventService, Step: s.ID, Parts: 1, At: stats.TimeAt(result.end)})
+		r.trail.findKeys(result.draft.Batches())
+	}
+	result.answers, result.recorded = nil, true
+}
 
 // countDelivered records for records that are done what the effects of their state machines would have: counts, times and the history.
 func countDelivered(l *Loop, records []*runRecord) {
@@ -23,10 +35,6 @@ func countDelivered(l *Loop, records []*runRecord) {
 	for _, r := range records {
 		watch.MessageID = r.id
 		w.Stats.FirstDelivery()
-		for i := range r.results {
-			w.Services[i].Counts.Done()
-			watch.Report(&w.Services[i].Probe, r.results[i].start, r.results[i].end)
-		}
 		watch.Report(&w.Producer.Probe, r.write.start, r.write.end)
 		w.Stats.Observe(&flow.Note{Kind: flow.NoteProduced})
 		watch.Report(&w.Step.Probe, r.workStart, end)
@@ -50,19 +58,32 @@ func openRecordTrail(r *runRecord) *trail {
 	return opened
 }
 
-// recordDelivered adds all that has followed the reception of a record.
+// startStep records that a step of a record begins at a value of stats.Now.
+func (r *trail) startStep(step string, at time.Duration) {
+	if r != nil {
+		r.Add(ports.Event{Kind: ports.EventStarted, Step: step, At: stats.TimeAt(at)})
+	}
+}
+
+// earlierResult is that of a step which a record has passed before it became a task. end is a value of stats.Now.
+type earlierResult struct {
+	end      time.Duration
+	recorded bool
+}
+
+// expect is called before the task gets such a result.
+func (r *trail) expect(result earlierResult) {
+	if r != nil {
+		r.earlier = &result
+	}
+}
+
+// recordDelivered adds the write and the end of a record.
 func (r *trail) recordDelivered(record *runRecord) {
 	if r == nil {
 		return
 	}
 	w := record.loop.Workflow
-	for i := range record.results {
-		result, step := &record.results[i], w.Services[i].ID
-		r.Add(ports.Event{Kind: ports.EventStarted, Step: step, At: stats.TimeAt(result.start)})
-		r.answerAll(result.answers)
-		r.Add(ports.Event{Kind: ports.EventService, Step: step, Parts: 1, At: stats.TimeAt(result.end)})
-	}
-	r.Add(ports.Event{Kind: ports.EventStarted, Step: w.Producer.ID, At: stats.TimeAt(record.write.start)})
 	r.answerAll(record.write.answers)
 	r.Add(ports.Event{Kind: ports.EventProduce, Step: w.Producer.ID, Parts: 1, At: stats.TimeAt(record.write.end)})
 	r.fates[flow.PartReceived], r.fates[flow.PartProduced] = 1, 1

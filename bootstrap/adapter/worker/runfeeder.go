@@ -8,7 +8,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster/idtag"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // maxRecordBytes is the size of the largest record, before and after each service. The task of a larger message costs little beside its content.
@@ -131,13 +130,7 @@ func (f *runFeeder) load(r *runRecord) {
 	r.cameFrom = log.cameFrom
 	b.SetMeta(ports.MetaMessageID, r.id)
 	r.occurrence, r.trace = r.plan.Occurrence(b.Digest(0)), receivedTrace(r.delivery)
-	if tracked := r.trail.tracked(); tracked == nil && r.trace == (component.TraceContext{}) {
-		f.envelope = r.plan.AppendEnvelope(f.envelope[:0], r.occurrence)
-	} else {
-		envelope := r.plan.Basis(r.occurrence).Envelope
-		envelope.Trace, envelope.Tracked = r.trace, tracked
-		f.envelope = envelope.Encode()
-	}
+	f.envelope = r.appendEnvelope(f.envelope[:0])
 	if encoded, err := f.loop.payloads.EncodeReceived(b, r.plan.Format(), f.envelope); err == nil {
 		r.encoded = encoded
 	}

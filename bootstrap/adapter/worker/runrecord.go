@@ -27,11 +27,11 @@ type runRecord struct {
 	predecessor *string
 	stage       recordStage
 
-	// encoded is the payload of its entry in the mirror, and the other three are in its envelope.
-	plan       *flow.RunPlan
-	occurrence string
-	trace      component.TraceContext
-	encoded    []byte
+	// encoded is the payload of its reception, and result that after its last service, or nil. The other three are in their envelopes.
+	plan            *flow.RunPlan
+	occurrence      string
+	trace           component.TraceContext
+	encoded, result []byte
 
 	// results has those of the services that it has passed. write is valid from recordWritten on.
 	results []serviceResult
@@ -39,7 +39,7 @@ type runRecord struct {
 
 	// cameFrom is that of messageLog.
 	cameFrom string
-	// trail is nil without a history. It has only the reception until the record is done.
+	// trail is nil without a history.
 	trail    *trail
 	progress progress
 	// work and workStart, a value of stats.Now, are valid from recordBegun on.
@@ -49,14 +49,12 @@ type runRecord struct {
 	catchingUp bool
 }
 
-// recordStage is how far a record has come.
+// recordStage is how far a record has come. At the zero value only this node has it.
 type recordStage uint8
 
 const (
-	// recordLoaded: only this node has it.
-	recordLoaded recordStage = iota
 	// recordReceived: the mirror has it.
-	recordReceived
+	recordReceived recordStage = iota + 1
 	// recordBegun: a worker has taken it.
 	recordBegun
 	// recordProducing: the mirror has what it needs before a write.
@@ -71,6 +69,8 @@ type serviceResult struct {
 	answers    []ports.Answer
 	err        error
 	start, end time.Duration
+	// recorded is set if the counts and the history have it, because the record has continued with it.
+	recorded bool
 	// taken is set when a task has used the result. A retry calls the service.
 	taken bool
 }
@@ -112,6 +112,11 @@ func (r *runRecord) reception(ctx context.Context) cluster.Op {
 	return ports.Received(ports.Entry{Entry: cluster.Entry{MessageID: r.id, WorkflowID: r.loop.Workflow.Config.ID, Payload: r.encoded}})
 }
 
+// appendEnvelope appends that of the record as it is now.
+func (r *runRecord) appendEnvelope(to []byte) []byte {
+	return r.plan.AppendEnvelope(to, flow.RecordEnvelope{Occurrence: r.occurrence, Trace: r.trace, Tracked: r.trail.tracked(), Served: len(r.results) > 0})
+}
+
 // content returns the record as its last service has left it. That result must have one part.
 func (r *runRecord) content() ports.Batch {
 	if len(r.results) == 0 {
@@ -125,7 +130,7 @@ func (r *runRecord) release() {
 	r.loop.term.Table.End(r.id, inflight.Ending{Outcome: ports.OutcomeDelivered})
 	r.claim.Release()
 	r.delivery.Memory.Release()
-	r.work.End(len(r.encoded))
+	r.work.End(max(len(r.encoded), len(r.result)))
 }
 
 // toTask returns the task that continues with the message. That has been loaded, and told of its reception. It uses the results of the
@@ -161,6 +166,7 @@ func (w *worker) catchUp(records ...*runRecord) []*task {
 		if order, produces := t.request.(flow.Produce); produces && r.stage == recordWritten {
 			t.progress.producing.Store(true)
 			t.timing.produceStart = t.timing.produceStart.Including(r.write.end - r.write.start)
+			t.trail.expect(earlierResult{end: r.write.end})
 			t.group.written = []*write{{task: t, order: &order, err: r.write.err, answers: r.write.answers, alone: r.write.alone}}
 			t.advance()
 		}
@@ -176,7 +182,7 @@ func (t *task) needsResultOf(r *runRecord) bool {
 	case flow.Turn, flow.Save:
 		return true
 	case flow.Serve:
-		return request.Service < len(r.results) && !r.results[request.Service].taken
+		return r.peekResult(request.Service) != nil
 	case flow.RecordProducing:
 		return r.stage >= recordProducing
 	}
@@ -184,12 +190,16 @@ func (t *task) needsResultOf(r *runRecord) bool {
 }
 
 func (t *task) resultFrom(r *runRecord) flow.Event {
-	if _, is := t.request.(flow.RecordProducing); is {
+	mayBeCancelled := false
+	switch request := t.request.(type) {
+	case flow.RecordProducing:
 		t.deferred = t.changes() // the result of the last service would reset the state of the entry
 		return flow.Event{}
+	case flow.Serve:
+		mayBeCancelled = !r.results[request.Service].recorded
 	}
 	e := t.dispatch(t.request)
-	if order := t.operator.failing(); order != nil && r.stage == recordBegun { // the order may have cancelled the service
+	if order := t.operator.failing(); order != nil && mayBeCancelled {
 		e, _ = t.failAsOrdered(order, t.request, e)
 	}
 	if e.Result != flow.OK && r.stage == recordWritten { // the task will not reach the write, and so would not know of it
@@ -203,20 +213,32 @@ func (t *task) resultFrom(r *runRecord) flow.Event {
 // isAhead reports whether the record has already passed the current request, so that nothing may interrupt that.
 func (r *runRecord) isAhead() bool { return r != nil && r.catchingUp }
 
-// takeResult returns nil unless the record has passed a service, and its task has not.
-func (r *runRecord) takeResult(service int) *serviceResult {
+// hasStarted reports whether the history has the start of the step that its task requests now.
+func (r *runRecord) hasStarted(request flow.Request) bool {
+	if !r.isAhead() {
+		return false
+	}
+	if serve, is := request.(flow.Serve); is {
+		return r.peekResult(serve.Service) != nil
+	}
+	return r.stage >= recordProducing
+}
+
+// peekResult returns nil unless the record has passed a service, and its task has not.
+func (r *runRecord) peekResult(service int) *serviceResult {
 	if r == nil || service >= len(r.results) || r.results[service].taken {
 		return nil
 	}
-	result := r.results[service]
-	r.results[service] = serviceResult{taken: true} // the task frees the draft after the next service
-	return &result
+	return &r.results[service]
 }
 
-// timeIn returns how long the result has taken that takeResult would return.
-func (r *runRecord) timeIn(service int) time.Duration {
-	if r == nil || service >= len(r.results) || r.results[service].taken {
-		return 0
+// takeResult is peekResult for the call of the service.
+func (r *runRecord) takeResult(service int) *serviceResult {
+	kept := r.peekResult(service)
+	if kept == nil {
+		return nil
 	}
-	return r.results[service].end - r.results[service].start
+	result := *kept
+	*kept = serviceResult{taken: true} // the task frees the draft after the next service
+	return &result
 }

@@ -58,19 +58,23 @@ func (r *runs) dissolve() {
 	})
 }
 
-// commit makes one attempt at a change for each record. It returns nil if the loop is halted.
-func (r *runs) commit(records []*runRecord, change func(*runRecord) cluster.Op) []ports.CommitResult {
+// commit makes one attempt at changes. It returns nil if the loop is halted.
+func (r *runs) commit(ops []cluster.Op) []ports.CommitResult {
 	l := r.loop
 	if l.term.Halted() != nil {
 		return nil
 	}
 	ctx, cancel := l.lingering()
 	defer cancel()
+	return l.term.Mirror.Commit(ctx, ops)(ctx)
+}
+
+func changesOf(records []*runRecord, change func(*runRecord) cluster.Op) []cluster.Op {
 	ops := make([]cluster.Op, len(records))
 	for i, record := range records {
 		ops[i] = change(record)
 	}
-	return l.term.Mirror.Commit(ctx, ops)(ctx)
+	return ops
 }
 
 func areAccepted(results []ports.CommitResult) bool {
@@ -82,7 +86,7 @@ func (r *runs) admit(records []*runRecord) {
 	l := r.loop
 	var results []ports.CommitResult
 	if l.ctx.Err() == nil && !slices.ContainsFunc(records, func(record *runRecord) bool { return record.encoded == nil }) {
-		results = r.commit(records, func(record *runRecord) cluster.Op { return record.reception(l.ctx) })
+		results = r.commit(changesOf(records, func(record *runRecord) cluster.Op { return record.reception(l.ctx) }))
 	}
 	if !areAccepted(results) {
 		r.admitAsTasks(records, results)
@@ -118,7 +122,7 @@ func (r *runs) admitAsTasks(records []*runRecord, results []ports.CommitResult) 
 func (r *runs) finish(records []*runRecord) {
 	l := r.loop
 	r.receptions.changed.raise() // fewer messages are ahead of those
-	results := r.commit(records, func(record *runRecord) cluster.Op { return ports.Change(cluster.OpDone, record.id) })
+	results := r.commit(changesOf(records, func(record *runRecord) cluster.Op { return ports.Change(cluster.OpDone, record.id) }))
 	if !areAccepted(results) {
 		l.withWorker(func(w *worker) { l.ends.add(w.catchUp(records...)...) })
 		return
@@ -135,7 +139,7 @@ func (r *runs) finish(records []*runRecord) {
 
 // acknowledge settles the deliveries of records that are done.
 func (r *runs) acknowledge(records []*runRecord) {
-	defer r.loop.Workflow.Stats.Waited(stats.WaitAcknowledgement, stats.Now())
+	start := stats.Now()
 	acks, halt := acknowledgements{loop: r.loop}, r.loop.term.Halted()
 	for _, record := range records {
 		d := record.delivery
@@ -150,4 +154,5 @@ func (r *runs) acknowledge(records []*runRecord) {
 		}
 	}
 	acks.flush()
+	r.loop.Workflow.Stats.Waits[stats.WaitAcknowledgement].AddGroup(stats.Now()-start, len(records), 0)
 }

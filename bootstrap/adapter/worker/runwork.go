@@ -50,14 +50,16 @@ func (w *worker) mayContinueRun() bool {
 // that needs its task, that is last. A filtered record ends here, because it has no order to keep.
 func (w *worker) serveRun(first *runRecord) (served []*runRecord, last *runRecord) {
 	l, began := w.loop, stats.Now()
+	watch := stats.NewStopwatch("", l.term.name)
 	var bytes int64
 	for r := first; r != nil; r = l.queue.popRecord() {
 		if r.needsTask() || l.ctx.Err() != nil {
 			return served, r
 		}
-		switch w.serveRecord(r) {
+		watch.MessageID = r.id
+		switch w.serveRecord(r, &watch) {
 		case servedWhole:
-			served, bytes = append(served, r), bytes+int64(len(r.encoded))+r.content().Size()
+			served, bytes = append(served, r), bytes+int64(max(len(r.encoded), len(r.result)))
 		case servedFiltered:
 			w.dismiss(w.catchUp(r))
 		case servedOther:
@@ -86,7 +88,7 @@ const (
 )
 
 // serveRecord runs the services of a record for as long as it stays one small part.
-func (w *worker) serveRecord(r *runRecord) serveOutcome {
+func (w *worker) serveRecord(r *runRecord, watch *stats.Stopwatch) serveOutcome {
 	workflow := w.loop.Workflow
 	r.stage, r.work, r.workStart = recordBegun, workflow.Stats.Begin(), stats.Now()
 	r.claim.Carry(r, w.cancel)
@@ -97,6 +99,7 @@ func (w *worker) serveRecord(r *runRecord) serveOutcome {
 		s := &workflow.Services[i]
 		r.progress.setStep(&s.ID)
 		result := serviceResult{start: stats.Now()}
+		r.trail.startStep(s.ID, result.start)
 		w.recordAnswers.begin()
 		result.draft, result.err = process(ctx, s.Service, r.plan.Serves[i], []ports.Batch{r.content()}, true)
 		result.answers, result.end = w.recordAnswers.end(), stats.Now()
@@ -109,9 +112,15 @@ func (w *worker) serveRecord(r *runRecord) serveOutcome {
 		case made.Parts > 1 || len(made.Batches()) > 1 || made.Names[0] != 0 || r.content().Size() > maxRecordBytes:
 			return servedOther
 		}
-		if r.trail != nil { // an operator may search for it while its write waits
-			r.trail.findKeys(result.draft.Batches())
-		}
+		countServed(watch, s, r, &r.results[i])
+	}
+	if len(r.results) == 0 {
+		return servedWhole
+	}
+	var err error
+	w.envelope = r.appendEnvelope(w.envelope[:0])
+	if r.result, err = w.loop.payloads.EncodeResult(r.content(), r.plan.Format(), r.encoded, w.envelope); err != nil {
+		return servedOther
 	}
 	return servedWhole
 }
@@ -167,17 +176,33 @@ func (w *worker) writeRun(records []*runRecord) {
 	producer.Writes.AddGroup(end-start, attempts, failures)
 }
 
-// recordProducing does for records what flow.RecordProducing does, and reports whether that has succeeded.
+// recordProducing does for records what flow.Save and flow.RecordProducing do, and reports whether that has succeeded. A receiver that
+// removes duplicates needs no wait for the mirror.
 func (w *worker) recordProducing(records []*runRecord) bool {
-	l := w.loop
-	if !l.Workflow.Producer.Idempotent() {
-		defer l.Workflow.Stats.Waited(stats.WaitMirror, stats.Now())
-		if !areAccepted(l.runs.commit(records, func(r *runRecord) cluster.Op { return ports.Change(cluster.OpProducing, r.id) })) {
-			return false
+	l, workflow := w.loop, w.loop.Workflow
+	idempotent, ops := workflow.Producer.Idempotent(), make([]cluster.Op, 0, 2*len(records))
+	for _, r := range records {
+		if r.result != nil {
+			ops = append(ops, ports.Stepped(r.id, workflow.Services[len(workflow.Services)-1].ID, r.result))
+		}
+		if !idempotent {
+			ops = append(ops, ports.Change(cluster.OpProducing, r.id))
 		}
 	}
+	start, accepted := stats.Now(), true
+	if !idempotent {
+		accepted = areAccepted(l.runs.commit(ops))
+		workflow.Stats.Waited(stats.WaitMirror, start)
+	} else if len(ops) > 0 {
+		accepted = l.lateWriter.Send(l.term.Work, ops...) == nil
+	}
+	if !accepted {
+		return false
+	}
+	start = stats.Now()
 	for _, r := range records {
 		r.stage = recordProducing
+		r.trail.startStep(workflow.Producer.ID, start)
 	}
 	return true
 }

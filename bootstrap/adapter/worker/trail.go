@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
 // This file translates the requests, results and effects of a task into the events of its history.
@@ -26,6 +27,8 @@ type trail struct {
 	fates     [flow.Fates]int32
 	// running is the result of the step that has started, as far as it is known.
 	running ports.Event
+	// earlier is set if a record of a run has had that result already.
+	earlier *earlierResult
 	// given is the number of parts that the running service got.
 	given int
 	// keys are the business keys that have been found.
@@ -177,12 +180,12 @@ func (r *trail) recordRequest(t *task) {
 		for _, b := range t.payload.Batches() {
 			r.given += b.Parts()
 		}
-		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID})
+		r.recordStart(t, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID})
 		r.content.record(ports.ContentInput, t.payload.Batches())
 	case flow.ServePart:
-		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID, Detail: fmt.Sprintf("part %d", request.Part.Number)})
+		r.recordStart(t, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID, Detail: fmt.Sprintf("part %d", request.Part.Number)})
 	case flow.Produce:
-		r.recordStart(t.worker, ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.payload.Batches()[request.Batch].Parts(), Duplicate: request.Duplicate})
+		r.recordStart(t, ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.payload.Batches()[request.Batch].Parts(), Duplicate: request.Duplicate})
 		if !request.Original {
 			r.content.record(ports.ContentInput, t.payload.Batches()[request.Batch:request.Batch+1])
 		}
@@ -191,10 +194,12 @@ func (r *trail) recordRequest(t *task) {
 	}
 }
 
-func (r *trail) recordStart(w *worker, step ports.Event) {
-	r.Add(ports.Event{Kind: ports.EventStarted, Step: step.Step})
+func (r *trail) recordStart(t *task, step ports.Event) {
+	if !t.fromRun.hasStarted(t.request) {
+		r.Add(ports.Event{Kind: ports.EventStarted, Step: step.Step})
+	}
 	r.running = step
-	w.answered.Store(r)
+	t.worker.answered.Store(r)
 }
 
 // recordRetry records an attempt that a component has made, and repeats, within one call.
@@ -246,7 +251,14 @@ func (r *trail) recordStep(t *task, e *flow.Event) {
 	}
 	event.Detail = t.timing.nested.appendTo(event.Detail)
 	t.worker.answered.Store(nil)
-	r.Add(event)
+	earlier := r.earlier
+	r.earlier = nil
+	if earlier != nil {
+		event.At = stats.TimeAt(earlier.end)
+	}
+	if earlier == nil || !earlier.recorded {
+		r.Add(event)
+	}
 }
 
 // recordEffect records an effect of the state machine.
