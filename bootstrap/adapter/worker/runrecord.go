@@ -133,8 +133,8 @@ func (r *runRecord) release() {
 	r.work.End(max(len(r.encoded), len(r.result)))
 }
 
-// toTask returns the task that continues with the message. That has been loaded, and told of its reception. It uses the results of the
-// services when it reaches them. From recordProducing on, use worker.catchUp instead.
+// toTask returns the task that continues with the message. That has been loaded, and told of its reception.
+// From recordBegun on, use worker.catchUp instead.
 func (r *runRecord) toTask() *task {
 	t := r.loop.deliveryTask(r.delivery, record.Ticket{})
 	t.fromRun, t.claim, t.operator, t.place, t.trail = r, r.claim, r.orders(), r.place, r.trail
@@ -163,7 +163,7 @@ func (w *worker) catchUp(records ...*runRecord) []*task {
 			t.step(t.resultFrom(r))
 		}
 		r.catchingUp = false
-		if order, produces := t.request.(flow.Produce); produces && r.stage == recordWritten {
+		if order, produces := t.request.(flow.Produce); produces && order.Cause == nil && r.stage == recordWritten {
 			t.progress.producing.Store(true)
 			t.timing.produceStart = t.timing.produceStart.Including(r.write.end - r.write.start)
 			t.trail.expect(earlierResult{end: r.write.end})
@@ -184,7 +184,7 @@ func (t *task) needsResultOf(r *runRecord) bool {
 	case flow.Serve:
 		return r.peekResult(request.Service) != nil
 	case flow.RecordProducing:
-		return r.stage >= recordProducing
+		return r.stage >= recordProducing && t.message.JoinsGroup() // otherwise it is for an on-error
 	}
 	return false
 }
