@@ -16,7 +16,7 @@ import (
 //
 // A record that has any other result gets its Message after all, which is then given the results so far.
 
-// allowsRuns reports whether the requests are those, and only the source waits for a message.
+// allowsRuns reports whether a successful message makes only the requests above, and no sender waits for it.
 func (p *Policy) allowsRuns() bool {
 	isImpure := func(s Service) bool { return !s.Pure }
 	hasPlainSource := p.Source.deliversAgain() && !p.Source.Waits() && !p.AllNodes

@@ -47,10 +47,10 @@ func TestCrashAndRefusalAtEveryPosition(t *testing.T) {
 }
 
 func TestPoisonIsHeldWithoutItsGroup(t *testing.T) {
-	for i := range 12 {
-		p := newGroupPlan(table, "map", 6)
-		name := p.Messages[i/2].Name
-		p.Poison = []string{"map ", "producer "}[i%2] + name
+	for i := range 40 {
+		p := newGroupPlan(table, "map", 10)
+		name := p.Messages[i/4].Name
+		p.Poison, p.Runs = []string{"map ", "producer "}[i%2]+name, i%4 >= 2
 		if w := simulate(t, p); len(w.violations) > 0 || !slices.Equal(w.messagesWith(held), []string{name}) {
 			t.Errorf("%s: held %v; %s", p.Poison, w.messagesWith(held), w.violations)
 		}

@@ -198,17 +198,6 @@ func TestRecordFailsWithTheReasonOfTheOperator(t *testing.T) {
 	}
 }
 
-func TestPoisonIsHeldWithoutItsRun(t *testing.T) {
-	for i := range 12 {
-		p := newGroupPlan(table, "map", 12)
-		name := p.Messages[4+i/2].Name
-		p.Runs, p.Poison = true, []string{"map ", "producer "}[i%2]+name
-		if w := simulate(t, p); len(w.violations) > 0 || !slices.Equal(w.messagesWith(held), []string{name}) {
-			t.Errorf("%s: held %v; %s", p.Poison, w.messagesWith(held), w.violations)
-		}
-	}
-}
-
 func TestWhichWorkflowsHaveRuns(t *testing.T) {
 	for _, test := range []struct {
 		setting, value, receiver, service string

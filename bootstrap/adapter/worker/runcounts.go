@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
-// This file has the counts and the history of records. What a record has recorded, its task leaves out.
+// This file has the counts and the history of records. The task of a record does not count or record these steps again.
 
-// countServed records a result with which a record continues.
+// countServed counts a service that has succeeded for a record, and adds it to the history.
 func countServed(watch *stats.Stopwatch, s *Service, r *runRecord, result *serviceResult) {
 	s.Counts.Done()
 	watch.Report(&s.Probe, result.start, result.end)
@@ -24,7 +24,7 @@ func countServed(watch *stats.Stopwatch, s *Service, r *runRecord, result *servi
 	result.answers, result.recorded = nil, true
 }
 
-// countDelivered records for records that are done what the effects of their state machines would have: counts, times and the history.
+// countDelivered updates the counts, the step times and the history for delivered records, as the effects of their tasks would.
 func countDelivered(l *Loop, records []*runRecord) {
 	w := l.Workflow
 	l.begun.Add(int64(len(records)))

@@ -133,7 +133,7 @@ func (r *runRecord) release() {
 	r.work.End(max(len(r.encoded), len(r.result)))
 }
 
-// toTask returns the task that continues with the message. That has been loaded, and told of its reception.
+// toTask returns the task that continues with the message. The task is loaded, and has the result of the reception.
 // From recordBegun on, use worker.catchUp instead.
 func (r *runRecord) toTask() *task {
 	t := r.loop.deliveryTask(r.delivery, record.Ticket{})
@@ -202,7 +202,7 @@ func (t *task) resultFrom(r *runRecord) flow.Event {
 	if order := t.operator.failing(); order != nil && mayBeCancelled {
 		e, _ = t.failAsOrdered(order, t.request, e)
 	}
-	if e.Result != flow.OK && r.stage == recordWritten { // the task will not reach the write, and so would not know of it
+	if e.Result != flow.OK && r.stage == recordWritten { // the task will not reach the write, and so would not record it
 		t.loop.term.Table.MarkSent(t.id)
 	}
 	return e

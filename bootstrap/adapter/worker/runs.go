@@ -18,7 +18,7 @@ import (
 //	The worker passes a run through the services, and writes it   worker.workOnRun
 //	A stage commits the ends, and acknowledges the source         runs.finish
 //
-// Only success is handled there. After any other result, at a stop, and for an operator's order, the record becomes a task in the same
+// Only success is handled there. After any other result, an interruption or an operator's order, the record becomes a task in the same
 // place of the queue and the window; see runRecord.toTask.
 
 // runs has what the records of a loop share.
@@ -96,7 +96,7 @@ func (r *runs) admit(records []*runRecord) {
 		record.stage, record.predecessor = recordReceived, l.order.enqueued(record.id)
 	}
 	l.queue.pushRecords(records)
-	if slices.ContainsFunc(records, func(record *runRecord) bool { return record.orders().hasOrder() }) { // it came before they were queued
+	if slices.ContainsFunc(records, func(record *runRecord) bool { return record.orders().hasOrder() }) { // dissolve has not found them before
 		r.dissolve()
 	}
 }

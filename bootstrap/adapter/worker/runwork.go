@@ -46,8 +46,8 @@ func (w *worker) mayContinueRun() bool {
 	return l.runs.arePossible(l.pace()) && !l.order.isBlocked() && l.halted() == nil
 }
 
-// serveRun runs the services for at most one group. It returns the records that have one small part after them. If it stops at a record
-// that needs its task, that is last. A filtered record ends here, because it has no order to keep.
+// serveRun runs the services for at most one group. It returns the records that have one small part after them. last is the record
+// that has ended the run because it needs its task, or nil. A filtered record ends here, because it has no order to keep.
 func (w *worker) serveRun(first *runRecord) (served []*runRecord, last *runRecord) {
 	l, began := w.loop, stats.Now()
 	watch := stats.NewStopwatch("", l.term.name)
@@ -76,7 +76,7 @@ func (w *worker) serveRun(first *runRecord) (served []*runRecord, last *runRecor
 	return served, nil
 }
 
-// serveOutcome is what the services have made of a record.
+// serveOutcome classifies the result of the services for a record.
 type serveOutcome uint8
 
 const (
