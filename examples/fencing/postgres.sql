@@ -17,27 +17,22 @@ create or replace function understudy_enter(for_adapter text, term text) returns
 declare
   mine_number bigint := nullif(split_part(term, ':', 1), '')::bigint;
   mine_node   text   := substr(term, strpos(term, ':') + 1);
-  newest      text;
+  newest      understudy_fence;
 begin
   if term = '' then
     return; -- a node without an election has none
   end if;
-  for attempt in 1..2 loop
-    perform from understudy_fence f
-      where f.adapter = for_adapter and f.number = mine_number and f.node = mine_node for share;
-    if found then
-      return;
-    end if;
+  -- The row is raised before it is shared. Two transactions that shared it and then tried to raise it would deadlock.
+  if not exists (select from understudy_fence f
+                 where f.adapter = for_adapter and (f.number, f.node collate "C") >= (mine_number, mine_node)) then
     insert into understudy_fence as f values (for_adapter, mine_number, mine_node)
       on conflict (adapter) do update set number = excluded.number, node = excluded.node
       where (f.number, f.node collate "C") < (excluded.number, excluded.node collate "C");
-    if found then
-      return;
-    end if;
-    -- A newer term is here, or another transaction of ours has put this one here in the meantime.
-  end loop;
-  select f.number || ':' || f.node into newest from understudy_fence f where f.adapter = for_adapter;
-  raise exception 'fenced off: term % has written here, and this is term %', newest, term using errcode = 'UF001';
+  end if;
+  select * into strict newest from understudy_fence f where f.adapter = for_adapter for share;
+  if (newest.number, newest.node) is distinct from (mine_number, mine_node) then
+    raise exception 'fenced off: term %:% has written here, and this is term %', newest.number, newest.node, term using errcode = 'UF001';
+  end if;
 end $$;
 
 -- Where the messages of the example go.

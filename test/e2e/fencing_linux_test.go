@@ -1,6 +1,8 @@
 package e2e_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
@@ -144,4 +148,46 @@ func TestFencingRule(t *testing.T) {
 	if parts := strings.Split(got, "|"); len(parts) != 3 || parts[0] != "105" || parts[1] == "0" || parts[2] != "0" {
 		t.Errorf("newest term, notes, notes out of order: %s, want 105|some|0", got)
 	}
+}
+
+// TestFencingRuleAfterAWait has transactions of an old term wait while a newer one enters. All are fenced off, and none is in a deadlock.
+func TestFencingRuleAfterAWait(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t)
+	d.serve(t, filepath.Join("..", "..", "examples", "fencing"))
+	newer, err := pgx.Connect(t.Context(), d.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = newer.Close(context.Background()) })
+	run := func(statements string) {
+		t.Helper()
+		if _, err := newer.Exec(t.Context(), statements); err != nil {
+			t.Fatal(err)
+		}
+	}
+	enterOld := func() {
+		_, err := d.SQL(t.Context(), "select understudy_enter('a', '1:a')")
+		if err == nil || !strings.Contains(err.Error(), "fenced off: term 2:b has written here") {
+			t.Errorf("the old term gets %v, want to be fenced off", err)
+		}
+	}
+	run("select understudy_enter('a', '1:a')")
+	run("begin; select understudy_enter('a', '2:b')")
+	const waiting = 8
+	var all sync.WaitGroup
+	defer all.Wait()
+	for range waiting {
+		all.Go(enterOld)
+	}
+	eventually(t, "the old term waits", func() error {
+		if got, err := d.SQL(t.Context(), "select count(*) from pg_locks where not granted"); got != strconv.Itoa(waiting) {
+			return errors.Join(fmt.Errorf("%q transactions wait", got), err)
+		}
+		return nil
+	})
+	// The next transaction of the newer term stays open, so the old term must be refused without an exclusive lock.
+	run("commit; begin; select understudy_enter('a', '2:b')")
+	all.Wait()
+	enterOld()
 }
