@@ -1,7 +1,7 @@
 package e2e_test
 
 import (
-	"context"
+	"bufio"
 	"errors"
 	"fmt"
 	"os"
@@ -12,8 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
@@ -41,6 +39,33 @@ func (d database) serve(t *testing.T, example string) {
 	}
 	if _, err := d.SQL(t.Context(), string(text)); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// openSession returns a function that runs statements in one session, so that a transaction can stay open between its calls.
+func (d database) openSession(t *testing.T) func(statements string) {
+	t.Helper()
+	argv := d.Client()
+	psql := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	psql.Stderr = t.Output()
+	input, inputErr := psql.StdinPipe()
+	output, outputErr := psql.StdoutPipe()
+	if err := errors.Join(inputErr, outputErr, psql.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = psql.Wait() })
+	lines := bufio.NewScanner(output)
+	return func(statements string) {
+		t.Helper()
+		if _, err := fmt.Fprintf(input, "%s;\nselect 'done';\n", statements); err != nil {
+			t.Fatal(err)
+		}
+		for lines.Scan() {
+			if lines.Text() == "done" {
+				return
+			}
+		}
+		t.Fatalf("psql has exited during %q", statements)
 	}
 }
 
@@ -155,17 +180,7 @@ func TestFencingRuleAfterAWait(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t)
 	d.serve(t, filepath.Join("..", "..", "examples", "fencing"))
-	newer, err := pgx.Connect(t.Context(), d.URL())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = newer.Close(context.Background()) })
-	run := func(statements string) {
-		t.Helper()
-		if _, err := newer.Exec(t.Context(), statements); err != nil {
-			t.Fatal(err)
-		}
-	}
+	run := d.openSession(t)
 	enterOld := func() {
 		_, err := d.SQL(t.Context(), "select understudy_enter('a', '1:a')")
 		if err == nil || !strings.Contains(err.Error(), "fenced off: term 2:b has written here") {
