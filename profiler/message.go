@@ -154,8 +154,8 @@ func (a *messageAsker) Ahead(ctx context.Context, at MessagePoint, view MessageV
 	var veto *RefusedError
 	switch {
 	case err == nil:
-		a.report(a.trouble.over())
-		a.record(Answered)
+		a.accept(at, answer.Change, view)
+		return nil
 	case errors.As(err, &veto):
 		a.record(Answered)
 		return err
@@ -171,12 +171,17 @@ func (a *messageAsker) Ahead(ctx context.Context, at MessagePoint, view MessageV
 	default:
 		return err
 	}
-	refused := apply(answer.Change, view)
+}
+
+// accept applies and counts an answer that lets the message pass.
+func (a *messageAsker) accept(at MessagePoint, change MessageChange, view MessageView) {
+	a.report(a.trouble.over())
+	a.record(Answered)
+	refused := apply(change, view)
 	if len(refused) > 0 && a.refusalLogged.CompareAndSwap(false, true) {
 		slices.Sort(refused)
 		a.report(fmt.Errorf("ahead of %s %s it changes metadata that is not its own, which is ignored, here and later: %q", at.Kind, at.ID, slices.Compact(refused)))
 	}
-	return nil
 }
 
 // apply returns the keys that an agent may not change.

@@ -27,7 +27,7 @@ type GroupAgent interface {
 type Answers struct{ list []previewed }
 
 type previewed struct {
-	agent string
+	asker *messageAsker
 	at    MessagePoint
 	Answer
 }
@@ -37,13 +37,26 @@ func (a *Answers) take(agent string, at MessagePoint) (answer Answer, found bool
 	if a == nil {
 		return Answer{}, false
 	}
-	i := slices.IndexFunc(a.list, func(p previewed) bool { return p.agent == agent && p.at == at })
+	i := slices.IndexFunc(a.list, func(p previewed) bool { return p.asker.agent.Name == agent && p.at == at })
 	if i < 0 {
 		return Answer{}, false
 	}
 	answer = a.list[i].Answer
 	a.list = slices.Delete(a.list, i, i+1)
 	return answer, true
+}
+
+// Accept replaces the hooks for a message whose previews are complete: it applies and counts all answers. If one is a refusal, it does
+// nothing and returns false.
+func (a *Answers) Accept(view MessageView) bool {
+	if a.hasError() {
+		return false
+	}
+	for _, p := range a.list {
+		p.asker.accept(p.at, p.Change, view)
+	}
+	a.list = nil
+	return true
 }
 
 func (a *Answers) hasError() bool {
@@ -129,7 +142,7 @@ func (a *messageAsker) Preview(ctx context.Context, messages []Preview) int {
 		answer := answers[0]
 		answers = answers[1:]
 		answer.Err = a.markLate(ctx, p.At, answer.Err, false)
-		p.Answers.list = append(p.Answers.list, previewed{agent: a.agent.Name, at: p.At, Answer: answer})
+		p.Answers.list = append(p.Answers.list, previewed{asker: a, at: p.At, Answer: answer})
 		if _, refused := errors.AsType[*RefusedError](answer.Err); answer.Err != nil && !refused {
 			return i
 		}

@@ -76,7 +76,7 @@ func (p *Policy) Pace(c Conditions) Pace {
 		pace.Runs = c.TakesRuns && !unmirrored && !pace.Selective && p.allowsRuns()
 	default: // the next master doubts every message for an idempotent producer, because the mirror does not record their produce
 		pace.ReadsAhead = !unmirrored && (recognises || !idempotent)
-		pace.ServesAhead = pace.ReadsAhead && !pace.Groups && p.mayServeEarly()
+		pace.ServesAhead = pace.ReadsAhead && !pace.Groups && !p.Hooked && p.mayServeEarly()
 		if pace.Step, pace.Obstacle = p.Producer, "takes no groups"; pace.Groups {
 			pace.Step, pace.Obstacle = p.Services[lookup].ID, "has to see what the previous message has written"
 		} else if grouping != ports.NoGroups {
@@ -118,7 +118,7 @@ func (p *Policy) obstacle() string {
 func (p *Policy) mayServeEarly() bool {
 	dependsOnTime := func(s Service) bool { return s.needsTurn() || s.mayDiffer() || s.ReadsLiveData }
 	returnsToSource := !p.Source.Transient && !p.Source.EarlyAck
-	return returnsToSource && !p.Hooked && !slices.ContainsFunc(p.Services, dependsOnTime)
+	return returnsToSource && !slices.ContainsFunc(p.Services, dependsOnTime)
 }
 
 // Windowed reports whether the workflow accepts that a crash repeats several messages.

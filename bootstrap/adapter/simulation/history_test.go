@@ -36,6 +36,8 @@ type history struct {
 	prefetched int
 	// previewed counts the answers of the agent to calls with several messages.
 	previewed int
+	// shown has what the agent has seen of each message.
+	shown map[string][]string
 	// choices counts the operator's answers to refused retries.
 	choices map[recovery.Choice]int
 
@@ -46,7 +48,7 @@ type history struct {
 func newHistory(rows map[string]*write) *history {
 	return &history{
 		rows: rows, deployments: []int{0}, filtered: map[string]bool{}, corrected: map[string]moment{}, refusals: map[string][]cluster.Term{},
-		repeats: map[int][]string{}, choices: map[recovery.Choice]int{}, excused: map[excuse]int{},
+		repeats: map[int][]string{}, choices: map[recovery.Choice]int{}, excused: map[excuse]int{}, shown: map[string][]string{},
 	}
 }
 
@@ -55,8 +57,8 @@ const onError = "on-error"
 
 // write is the arrival of an order at the receiver of a service, the producer, a branch or the on-error.
 type write struct {
-	site, step, receiver, order, trail string
-	master                             *master
+	site, step, receiver, order, trail, stamps string
+	master                                     *master
 	// name is that of a file.
 	key, name string
 	format    ports.FormatVersion

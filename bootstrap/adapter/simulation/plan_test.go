@@ -72,6 +72,8 @@ type plan struct {
 	keyPlan `yaml:",inline"`
 	// Agent has the kinds of steps before which an agent sees the messages; see agent_test.go.
 	Agent []profiler.Kind `yaml:",flow,omitempty"`
+	// AgentFaults has "refuse" or "late" and a kind of step, by message.
+	AgentFaults map[string]string `yaml:",omitempty"`
 	// Tracked gives the messages a business key, and every third a trace context.
 	Tracked bool `yaml:",omitempty"`
 	// Counted says that the counts are checked; see numbers_test.go.

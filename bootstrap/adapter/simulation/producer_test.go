@@ -68,6 +68,11 @@ func (p *producer) ProduceGroup(ctx context.Context, g ports.Group) []error {
 	var all []*write
 	results := slices.Repeat([]error{ports.ErrNotAttempted}, len(g.Writes))
 	for i, member := range g.Writes {
+		if member.Term != "" {
+			unlock := w.lock()
+			w.checkStampsAreMirrored(member.Batch.Meta(ports.MetaMessageID))
+			unlock()
+		}
 		accepted, err := p.send(member.Context, member.Batch, true) //nolint:contextcheck // it ends with ctx
 		if all, results[i] = append(all, accepted...), err; err != nil && (w.Seed%2 == 0 || !component.IsContent(err)) {
 			break
@@ -201,7 +206,7 @@ func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (
 			own := &write{
 				step: p.step, receiver: p.receiver, order: order, trail: line.Trail, key: message.PartID(view, i, format), format: format,
 				content: b.Digest(i), name: message.PositionalID(view, i), marked: message.MetaText(view[i], ports.MetaPossibleDuplicate) != "",
-				splitOff: splitOff, byWorker: p.master.isWorker(),
+				splitOff: splitOff, byWorker: p.master.isWorker(), stamps: b.Meta(metaStamps),
 			}
 			if (checker{w}).add(own); refused[i] == nil {
 				accepted = append(accepted, own)

@@ -81,11 +81,19 @@ func runSeeds(short, long uint64) (from, count uint64) {
 	return *firstSeed, cmp.Or(*schedules, map[bool]uint64{true: short, false: long}[testing.Short()])
 }
 
-func TestSimulationOfRuns(t *testing.T) {
+// withAndWithoutAgent runs a test for plans as they are, and with an agent.
+func withAndWithoutAgent(t *testing.T, test func(t *testing.T, adjust func(*plan) *plan)) {
+	t.Run("plain", func(t *testing.T) { test(t, func(p *plan) *plan { return p }) })
+	t.Run("hooked", func(t *testing.T) { test(t, hooked) })
+}
+
+func TestSimulationOfRuns(t *testing.T) { withAndWithoutAgent(t, simulateRuns) }
+
+func simulateRuns(t *testing.T, adjust func(*plan) *plan) {
 	from, count := runSeeds(25, 300)
 	records, excused := 0, map[excuse]int{}
 	for seed := from; seed < from+count; seed++ {
-		w := simulate(t, newRunPlan(seed))
+		w := simulate(t, adjust(newRunPlan(seed)))
 		report(t, w)
 		records += w.records
 		for e, n := range w.excused {
@@ -112,7 +120,7 @@ func (m *mirror) payloadsOf(id string) (all []string) {
 func (w *world) results() (lines []string) {
 	for _, write := range w.writes {
 		if write.kept {
-			lines = append(lines, fmt.Sprintf("write %s, after %q, content %s", write, write.trail, write.content))
+			lines = append(lines, fmt.Sprintf("write %s, after %q and %q, content %s", write, write.trail, write.stamps, write.content))
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b string) int { // the on-error and the producer have an order each
@@ -121,7 +129,8 @@ func (w *world) results() (lines []string) {
 	for _, m := range w.Messages {
 		payloads := w.mirror.payloadsOf(m.Name) // which results before the last one the mirror gets depends on the timing
 		lines = append(lines, fmt.Sprintf("mirror of %s at first: %q", m.Name, payloads[0]))
-		if m.Bad == "" && !w.filtered[m.Name] { // an edit has a time
+		lines = append(lines, fmt.Sprintf("the agent has seen of %s: %q", m.Name, w.shown[m.Name]))
+		if m.Bad == "" && w.AgentFaults[m.Name] == "" && !w.filtered[m.Name] { // an edit has a time
 			lines = append(lines, fmt.Sprintf("mirror of %s at last: %q", m.Name, payloads[len(payloads)-1]))
 		}
 		texts := w.numbers.texts[m.Name]
@@ -138,11 +147,13 @@ func (w *world) results() (lines []string) {
 }
 
 // A run is only a way to schedule messages.
-func TestRunsChangeNoResult(t *testing.T) {
+func TestRunsChangeNoResult(t *testing.T) { withAndWithoutAgent(t, compareRuns) }
+
+func compareRuns(t *testing.T, adjust func(*plan) *plan) {
 	from, count := runSeeds(12, 150)
 	records := 0
 	for seed := from; seed < from+count; seed++ {
-		with, without := counted(newCalmRunPlan(seed)), counted(newCalmRunPlan(seed))
+		with, without := adjust(counted(newCalmRunPlan(seed))), adjust(counted(newCalmRunPlan(seed)))
 		without.Runs = false
 		a, b := simulate(t, with), simulate(t, without)
 		report(t, a)

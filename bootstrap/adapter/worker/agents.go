@@ -48,10 +48,13 @@ func (t *task) consult(r flow.Consult) flow.Event {
 // askAgents shows the batches from an index on to the agents that want to see them before a step; before the first step also to those of
 // the workflow. Their refusal is a failure of the step that they asked for.
 func (t *task) askAgents(from, index int, step *Step) flow.Event {
+	if t.fromRun.peekResult(index) != nil { // they have seen its record
+		return flow.Event{}
+	}
 	for _, s := range t.loop.Workflow.hookedAt(index) {
 		t.payload.Unshare()
 		for _, batch := range t.payload.Batches()[from:] {
-			if err := t.loop.showToAgents(s.Hook, t.messagePoint(s), agentView{Batch: batch, answers: t.preview.answers}); err != nil {
+			if err := t.loop.showToAgents(s.Hook, t.loop.messagePoint(s, t.id), agentView{Batch: batch, answers: t.preview.answers}); err != nil {
 				t.watchRefusal(step.ID, batch, err)
 				return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err, ByAgent: true, AgentLate: profiler.IsLate(err)}))
 			}
@@ -63,8 +66,8 @@ func (t *task) askAgents(from, index int, step *Step) flow.Event {
 	return flow.Event{}
 }
 
-func (t *task) messagePoint(s *Step) profiler.MessagePoint {
-	return profiler.MessagePoint{Kind: s.Probe.Event.StepType, ID: s.ID, WorkflowID: t.loop.Workflow.Config.ID, MessageID: t.id}
+func (l *Loop) messagePoint(s *Step, messageID string) profiler.MessagePoint {
+	return profiler.MessagePoint{Kind: s.Probe.Event.StepType, ID: s.ID, WorkflowID: l.Workflow.Config.ID, MessageID: messageID}
 }
 
 // approver asks the agents before the steps inside a component. A refusal is a content failure, so it is not retried like an outage. A

@@ -37,7 +37,7 @@ func (w *worker) prefetch(limit int, pace flow.Pace) (tasks int) {
 		if fetches := !hooked && pace.LooksAhead && isService && workflow.Services[i].Prefetch != nil; previews || fetches {
 			taken := w.takeUpTo(i, limit)
 			if previews {
-				w.loop.preview(i, taken)
+				w.loop.previewTasks(i, taken)
 			} else {
 				w.fetch(i, slices.DeleteFunc(slices.Clone(taken), func(t *task) bool { return !t.mayPrefetch(i) }))
 			}

@@ -2,17 +2,20 @@ package worker
 
 import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
 // This file shows the messages of a group to the agents of a step in one call; see profiler.Previewer.
 
-// preview is what a task has from the preview for its current request. The zero value has nothing.
+// preview is what a task or a record has from the preview for its next step. The zero value has nothing.
 type preview struct {
-	// answers is nil until the task has been in a preview. It joins no second one, so a message that crashes an agent is then shown alone.
+	// answers is nil until the message has been in a preview. It joins no second one, so a message that crashes an agent is then shown alone.
 	answers *profiler.Answers
 	// complete is set if the agents need no further call.
 	complete bool
+	// changed is the copy that the agents have seen and changed.
+	changed ports.Batch
 }
 
 // hookedAt returns the steps whose agents see a message before the step with this index. The producer follows the last service.
@@ -58,27 +61,54 @@ func previewable(step int, tasks []*task) (chosen []*task) {
 	return chosen
 }
 
-// preview gives tasks the answers of the agents of a step.
-func (l *Loop) preview(step int, tasks []*task) {
+// previewTasks gives tasks the answers of the agents of a step.
+func (l *Loop) previewTasks(step int, tasks []*task) {
 	if tasks = previewable(step, tasks); len(tasks) < 2 {
 		return
 	}
-	defer func() { _ = recover() }() // the message that has caused a panic fails in its own call
-	messages := make([]profiler.Preview, len(tasks))
+	subjects := make([]previewSubject, len(tasks))
 	for i, t := range tasks {
-		t.preview.answers = &profiler.Answers{}
-		messages[i] = profiler.Preview{Copy: agentView{Batch: t.payload.Batches()[0].Copy()}, Answers: t.preview.answers}
+		subjects[i] = previewSubject{id: t.id, content: t.payload.Batches()[0], preview: &t.preview}
+	}
+	l.preview(step, subjects)
+}
+
+// previewRecords does that for records.
+func (l *Loop) previewRecords(step int, records []*runRecord) {
+	subjects := make([]previewSubject, len(records))
+	for i, r := range records {
+		subjects[i] = previewSubject{id: r.id, content: r.content(), preview: &r.preview}
+	}
+	l.preview(step, subjects)
+}
+
+// previewSubject is a message, and the place for its preview.
+type previewSubject struct {
+	id      string
+	content ports.Batch
+	preview *preview
+}
+
+func (l *Loop) preview(step int, subjects []previewSubject) {
+	defer func() { _ = recover() }() // the message that has caused a panic fails in its own call
+	for _, s := range subjects {
+		s.preview.answers = &profiler.Answers{}
+	}
+	messages := make([]profiler.Preview, len(subjects))
+	for i, s := range subjects {
+		s.preview.changed = s.content.Copy()
+		messages[i] = profiler.Preview{Copy: agentView{Batch: s.preview.changed}, Answers: s.preview.answers}
 	}
 	for _, s := range l.Workflow.hookedAt(step) {
 		if l.halted() != nil {
 			return
 		}
 		for i := range messages {
-			messages[i].At = tasks[i].messagePoint(s)
+			messages[i].At = l.messagePoint(s, subjects[i].id)
 		}
 		messages = messages[:profiler.PreviewAt(l.ctx, s.Hook, messages)]
 	}
-	for _, t := range tasks[:len(messages)] {
-		t.preview.complete = true
+	for _, s := range subjects[:len(messages)] {
+		s.preview.complete = true
 	}
 }

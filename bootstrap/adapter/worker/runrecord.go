@@ -33,9 +33,14 @@ type runRecord struct {
 	trace           component.TraceContext
 	encoded, result []byte
 
-	// results has those of the services that it has passed. write is valid from recordWritten on.
-	results []serviceResult
-	write   recordWrite
+	// results has those of the services that it has passed, and resultSize is the size of the last. write is valid from recordWritten on.
+	results    []serviceResult
+	resultSize int64
+	write      recordWrite
+	// preview has the answers of the agents before its next step, until it uses them. consulted is the record as the agents before the
+	// producer have changed it, or nil.
+	preview   preview
+	consulted ports.Batch
 
 	// cameFrom is that of messageLog.
 	cameFrom string
@@ -162,7 +167,7 @@ func (w *worker) catchUp(records ...*runRecord) []*task {
 		for t.needsResultOf(r) {
 			t.step(t.resultFrom(r))
 		}
-		r.catchingUp = false
+		r.catchingUp, t.preview = false, r.preview
 		if order, produces := t.request.(flow.Produce); produces && order.Cause == nil && r.stage == recordWritten {
 			t.progress.producing.Store(true)
 			t.timing.produceStart = t.timing.produceStart.Including(r.write.end - r.write.start)
@@ -183,6 +188,8 @@ func (t *task) needsResultOf(r *runRecord) bool {
 		return true
 	case flow.Serve:
 		return r.peekResult(request.Service) != nil
+	case flow.Consult:
+		return r.consulted != nil
 	case flow.RecordProducing:
 		return r.stage >= recordProducing && t.message.JoinsGroup() // otherwise it is for an on-error
 	}
@@ -194,6 +201,9 @@ func (t *task) resultFrom(r *runRecord) flow.Event {
 	switch request := t.request.(type) {
 	case flow.RecordProducing:
 		t.deferred = t.changes() // the result of the last service would reset the state of the entry
+		return flow.Event{}
+	case flow.Consult:
+		t.payload.Substitute(r.consulted)
 		return flow.Event{}
 	case flow.Serve:
 		mayBeCancelled = !r.results[request.Service].recorded
