@@ -100,6 +100,9 @@ func (s service) Pure() bool { return !slices.Contains([]string{"call", "write",
 
 func (s service) Process(ctx context.Context, b ports.Batch) ([]ports.Batch, error) {
 	w, parts, size := s.master.world, partsOf(b), 100
+	if w.duringService != nil {
+		w.duringService(b)
+	}
 	if w.Tracked {
 		ports.CallOf(ctx).Answer(ports.Answer{Text: s.Type + " has left out nothing"})
 	}

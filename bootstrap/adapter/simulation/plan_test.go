@@ -10,6 +10,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -74,6 +75,9 @@ type plan struct {
 	Agent []profiler.Kind `yaml:",flow,omitempty"`
 	// AgentFaults has "refuse" or "late" and a kind of step, by message.
 	AgentFaults map[string]string `yaml:",omitempty"`
+	// duringService and duringGroup are called at the start of those calls, without the lock. They may be nil.
+	duringService func(ports.Batch)
+	duringGroup   func(*master, ports.Group)
 	// Tracked gives the messages a business key, and every third a trace context.
 	Tracked bool `yaml:",omitempty"`
 	// Counted says that the counts are checked; see numbers_test.go.

@@ -65,6 +65,9 @@ func (p *producer) Ledger() ports.Ledger {
 // ProduceGroup continues after a refusal or not, by chance, and may lose the answer for the whole group.
 func (p *producer) ProduceGroup(ctx context.Context, g ports.Group) []error {
 	w, first := p.master.world, g.Writes[0].Batch.Meta(ports.MetaMessageID)
+	if w.duringGroup != nil {
+		w.duringGroup(p.master, g)
+	}
 	var all []*write
 	results := slices.Repeat([]error{ports.ErrNotAttempted}, len(g.Writes))
 	for i, member := range g.Writes {

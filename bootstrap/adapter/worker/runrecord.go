@@ -130,6 +130,11 @@ func (r *runRecord) content() ports.Batch {
 	return r.results[len(r.results)-1].draft.Batches()[0]
 }
 
+// size returns about how many bytes the record has now. It includes the metadata that agents and services add once the result is encoded.
+func (r *runRecord) size() int64 {
+	return max(r.resultSize, int64(len(r.encoded)), int64(len(r.result)))
+}
+
 // release frees what a record has after its end, except its place in the window.
 func (r *runRecord) release() {
 	r.loop.term.Table.End(r.id, inflight.Ending{Outcome: ports.OutcomeDelivered})

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
@@ -9,74 +10,93 @@ import (
 
 // This file passes the records of a run through the agents and the services.
 
-// serveRun does that for at most one group. It returns the records that have one small part afterwards. unserved begins with the record
-// that has ended the run because it needs its task, and has those that were taken with it.
+// newRun collects the records for one write. They pass the steps in chunks that share their round trips to agents. Without agents, a
+// chunk is one record.
+type newRun struct {
+	worker *worker
+	// began is a value of stats.Now.
+	began time.Duration
+	watch stats.Stopwatch
+	// served has the records that are one small part after all services, and bytes their size. filtered counts those that have ended.
+	served   []*runRecord
+	bytes    int64
+	filtered int
+}
+
+// serveRun collects at most one group. unserved begins with the record that has ended the run because it needs its task, and has the rest
+// of its chunk.
 func (w *worker) serveRun(first *runRecord) (served, unserved []*runRecord) {
-	l, began := w.loop, stats.Now()
-	watch := stats.NewStopwatch("", l.term.name)
-	var bytes int64
-	for next := first; next != nil; next = l.queue.popRecord() {
-		from := len(served)
-		served = w.takeRecords(served, next, maxGroupBytes-bytes)
-		for step := range len(l.Workflow.Services) + 1 {
-			passed, stopped := w.passStep(step, served[from:], &watch)
-			served, unserved = append(served[:from], passed...), append(stopped, unserved...)
-		}
-		for _, r := range served[from:] {
-			bytes += int64(max(len(r.encoded), len(r.result)))
-		}
-		if len(unserved) > 0 || len(served) == maxGroup || bytes >= maxGroupBytes || stats.Now()-began >= maxPreparation {
-			break
-		}
-	}
-	w.recruited = len(served)
-	return served, unserved
-}
-
-// takeRecords appends next to a run. If there are agents, it also appends the records that share their round trips, by the rule of recruit.
-func (w *worker) takeRecords(run []*runRecord, next *runRecord, bytes int64) []*runRecord {
-	l, length := w.loop, len(run)+1
-	if l.Workflow.Policy.Hooked {
-		length = min(len(run)+max(len(run), w.recruited/2), maxGroup)
-	}
-	for r := next; r != nil; r = l.queue.popRecord() {
-		r.stage, r.work, r.workStart = recordBegun, l.Workflow.Stats.Begin(), stats.Now()
-		if run, bytes = append(run, r), bytes-int64(len(r.encoded)); len(run) >= length || bytes <= 0 {
-			break
-		}
-	}
-	return run
-}
-
-// passStep shows records to the agents of a step and runs its service, up to the first record that needs its task. The producer follows the
-// last service. A filtered record ends here, because it has no order to keep. passed reuses the array of records.
-func (w *worker) passStep(step int, records []*runRecord, watch *stats.Stopwatch) (passed, stopped []*runRecord) {
 	l := w.loop
-	due := slices.IndexFunc(records, func(r *runRecord) bool { return r.needsTask() || l.ctx.Err() != nil })
+	run := newRun{worker: w, began: stats.Now(), watch: stats.NewStopwatch("", l.term.name)}
+	var chunk, stopped []*runRecord
+	for next := first; next != nil; next = l.queue.popRecord() {
+		chunk = run.take(append(chunk[:0], next))
+		for step := range len(l.Workflow.Services) + 1 {
+			chunk, stopped = run.passStep(step, chunk)
+			unserved = append(stopped, unserved...)
+		}
+		for _, r := range chunk {
+			run.served, run.bytes = append(run.served, r), run.bytes+r.size()
+		}
+		if len(unserved) > 0 || len(run.served) == maxGroup || run.bytes >= maxGroupBytes || stats.Now()-run.began >= maxPreparation {
+			break
+		}
+	}
+	w.recruited = len(run.served) + run.filtered
+	return run.served, unserved
+}
+
+// take completes a chunk of one record from the queue, and begins its records. Like a round trip in recruit, it is no larger than this run
+// or half of the previous one.
+func (n *newRun) take(chunk []*runRecord) []*runRecord {
+	l := n.worker.loop
+	room, bytes := min(max(len(n.served)+n.filtered, n.worker.recruited/2), maxGroup-len(n.served)), n.bytes
+	for l.Workflow.Policy.Hooked && len(chunk) < room {
+		if bytes += 2 * chunk[len(chunk)-1].size(); bytes >= maxGroupBytes { // its result will contain it too
+			break
+		}
+		r := l.queue.popRecord()
+		if r == nil {
+			break
+		}
+		chunk = append(chunk, r)
+	}
+	for _, r := range chunk {
+		r.stage, r.work, r.workStart = recordBegun, l.Workflow.Stats.Begin(), stats.Now()
+	}
+	return chunk
+}
+
+// passStep shows a chunk to the agents of a step and runs its service, up to the first record that needs its task. The producer follows the
+// last service. A filtered record ends here, because it has no order to keep. passed reuses the array of the chunk.
+func (n *newRun) passStep(step int, chunk []*runRecord) (passed, stopped []*runRecord) {
+	w, l := n.worker, n.worker.loop
+	due := slices.IndexFunc(chunk, func(r *runRecord) bool { return r.needsTask() || l.ctx.Err() != nil })
 	if due < 0 {
-		due = len(records)
+		due = len(chunk)
 	}
 	if len(l.Workflow.hookedAt(step)) > 0 {
-		l.previewRecords(step, records[:due])
+		l.previewRecords(step, chunk[:due])
 	}
-	passed = records[:0]
-	var bytes int64
-	for i, r := range records {
-		outcome := servedFailed
-		if i < due && bytes < maxGroupBytes {
-			outcome = w.passRecord(step, r, watch)
+	passed, bytes := chunk[:0], n.bytes
+	for i, r := range chunk {
+		// The size of the chunk is an estimate, and its records may be much larger or slower than the previous ones.
+		isOverrun := i > 0 && (bytes >= 2*maxGroupBytes || stats.Now()-n.began >= maxWithPrefetched)
+		if i == due || isOverrun {
+			return passed, slices.Clone(chunk[i:])
 		}
-		switch outcome {
+		switch w.passRecord(step, r, &n.watch) {
 		case servedWhole:
-			passed, bytes = append(passed, r), bytes+r.resultSize
+			passed, bytes = append(passed, r), bytes+r.size()
 		case servedFiltered:
+			n.filtered++
 			w.dismiss(w.catchUp(r))
 		case servedOther:
 			l.runs.beginPause()
 			l.runs.dissolve()
-			fallthrough
+			return passed, slices.Clone(chunk[i:])
 		case servedFailed:
-			return passed, slices.Clone(records[i:])
+			return passed, slices.Clone(chunk[i:])
 		}
 	}
 	return passed, nil

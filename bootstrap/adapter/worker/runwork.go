@@ -21,6 +21,7 @@ func (w *worker) workOnRun(first *runRecord) {
 		return
 	}
 	served, unserved := w.serveRun(first)
+	w.dismiss(w.catchUp(unserved...)) // operators' orders must not wait for the producer
 	w.writeRun(served)
 
 	var delivered, others []*runRecord
@@ -36,7 +37,7 @@ func (w *worker) workOnRun(first *runRecord) {
 		l.produceFailures.Store(0)
 		l.runs.ends.add(delivered...)
 	}
-	w.dismiss(w.catchUp(append(others, unserved...)...))
+	w.dismiss(w.catchUp(others...))
 }
 
 func (w *worker) mayContinueRun() bool {
