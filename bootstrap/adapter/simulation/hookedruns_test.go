@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,15 +57,22 @@ func TestOrderBehindARefusalDoesNotWaitForTheProducer(t *testing.T) {
 
 func TestHookedRunEndsWhenItsServicesBecomeSlow(t *testing.T) {
 	p, served := newHookedBacklog("map", 400), map[string]time.Time{}
-	var longest time.Duration
+	var (
+		mu      sync.Mutex // tasks pass their services during a write
+		longest time.Duration
+	)
 	p.duringService = func(b ports.Batch) {
 		id := b.Meta(ports.MetaMessageID)
 		if id >= "m300" {
 			time.Sleep(300 * time.Millisecond)
 		}
+		mu.Lock()
+		defer mu.Unlock()
 		served[id] = time.Now()
 	}
 	p.duringGroup = func(_ *master, g ports.Group) {
+		mu.Lock()
+		defer mu.Unlock()
 		longest = max(longest, time.Since(served[g.Writes[0].Batch.Meta(ports.MetaMessageID)]))
 	}
 	if report(t, simulate(t, p)); longest > time.Second {
