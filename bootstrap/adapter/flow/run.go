@@ -12,7 +12,7 @@ import (
 // A run is a sequence of new messages, its records, that pass the workflow together and without a Message each. That is possible because
 // the requests of a message are known in advance as long as it has one part and all of them succeed:
 //
-//	Load, Receive, Serve and Save for each service, Consult if there are agents, RecordProducing unless the producer is idempotent,
+//	Load, Receive, Serve and Save for each service, Consult if Policy.Agents is set, RecordProducing unless the producer is idempotent,
 //	Produce, Finish, Acknowledge
 //
 // A record that has any other result gets its Message after all, which is then given the results so far.

@@ -48,7 +48,7 @@ func (t *task) consult(r flow.Consult) flow.Event {
 // askAgents shows the batches from an index on to the agents that want to see them before a step; before the first step also to those of
 // the workflow. Their refusal is a failure of the step that they asked for.
 func (t *task) askAgents(from, index int, step *Step) flow.Event {
-	if t.fromRun.peekResult(index) != nil { // they have seen its record
+	if t.fromRun.peekResult(index) != nil { // the agents have seen the message in its run
 		return flow.Event{}
 	}
 	for _, s := range t.loop.Workflow.hookedAt(index) {

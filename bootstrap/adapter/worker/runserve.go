@@ -10,9 +10,9 @@ import (
 
 // This file passes the records of a run through the agents and the services.
 
-// newRun collects the records for one write. They pass the steps in chunks that share their round trips to agents. Without agents, a
+// runBuilder collects the records for one write. They pass the steps in chunks that share their round trips to agents. Without agents, a
 // chunk is one record.
-type newRun struct {
+type runBuilder struct {
 	worker *worker
 	// began is a value of stats.Now.
 	began time.Duration
@@ -27,7 +27,7 @@ type newRun struct {
 // of its chunk.
 func (w *worker) serveRun(first *runRecord) (served, unserved []*runRecord) {
 	l := w.loop
-	run := newRun{worker: w, began: stats.Now(), watch: stats.NewStopwatch("", l.term.name)}
+	run := runBuilder{worker: w, began: stats.Now(), watch: stats.NewStopwatch("", l.term.name)}
 	var chunk, stopped []*runRecord
 	for next := first; next != nil; next = l.queue.popRecord() {
 		chunk = run.take(append(chunk[:0], next))
@@ -46,13 +46,13 @@ func (w *worker) serveRun(first *runRecord) (served, unserved []*runRecord) {
 	return run.served, unserved
 }
 
-// take completes a chunk of one record from the queue, and begins its records. Like a round trip in recruit, it is no larger than this run
-// or half of the previous one.
-func (n *newRun) take(chunk []*runRecord) []*runRecord {
+// take extends a chunk with records from the queue, and begins them all. As in recruit, a chunk is no larger than this run or half of the
+// previous run.
+func (n *runBuilder) take(chunk []*runRecord) []*runRecord {
 	l := n.worker.loop
 	room, bytes := min(max(len(n.served)+n.filtered, n.worker.recruited/2), maxGroup-len(n.served)), n.bytes
 	for l.Workflow.Policy.Hooked && len(chunk) < room {
-		if bytes += 2 * chunk[len(chunk)-1].size(); bytes >= maxGroupBytes { // its result will contain it too
+		if bytes += 2 * chunk[len(chunk)-1].size(); bytes >= maxGroupBytes { // the encoded result includes the original
 			break
 		}
 		r := l.queue.popRecord()
@@ -69,7 +69,7 @@ func (n *newRun) take(chunk []*runRecord) []*runRecord {
 
 // passStep shows a chunk to the agents of a step and runs its service, up to the first record that needs its task. The producer follows the
 // last service. A filtered record ends here, because it has no order to keep. passed reuses the array of the chunk.
-func (n *newRun) passStep(step int, chunk []*runRecord) (passed, stopped []*runRecord) {
+func (n *runBuilder) passStep(step int, chunk []*runRecord) (passed, stopped []*runRecord) {
 	w, l := n.worker, n.worker.loop
 	due := slices.IndexFunc(chunk, func(r *runRecord) bool { return r.needsTask() || l.ctx.Err() != nil })
 	if due < 0 {
@@ -161,7 +161,8 @@ func (w *worker) serveRecord(service int, r *runRecord, batch ports.Batch, watch
 		return servedOther
 	}
 	watch.MessageID = r.id
-	if countServed(watch, s, r, &r.results[service]); service < len(services)-1 {
+	countServed(watch, s, r, &r.results[service])
+	if service < len(services)-1 {
 		return servedWhole
 	}
 	var err error
