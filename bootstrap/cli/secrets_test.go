@@ -113,7 +113,7 @@ func TestRunningNodeShowsNoSecret(t *testing.T) {
 		"producer: {http: {url: 'http://HOST/', headers: {Authorization: Bearer hcnry, X-Shop-Key: icnry1}}}",
 		"producer: {http: {url: 'http://HOST/', basic_auth: {enabled: true, username: u, password: jcnry}}}",
 		"services: [{http: {url: 'http://HOST/${HOOK}'}}], producer: {drop: {}}",
-		`services: [{mapping: 'root = throw("${BOT_TOKEN} " + range(0, 20000).string() + " the end")'}], producer: {drop: {}}`,
+		`services: [{mapping: 'root = throw("${BOT_TOKEN} " + "x".repeat(110000) + " the end")'}], producer: {drop: {}}`,
 	}
 	const consumer = "{generate: {count: 1, interval: '', mapping: 'root = \"order\"'}}"
 	file := "adapter:\n  id: a\n  channels:\n  - workflows:\n    - benthos: included.yaml\n"
@@ -144,7 +144,7 @@ func TestRunningNodeShowsNoSecret(t *testing.T) {
 	ask := runMain(t)
 	var failed struct{ Messages []struct{ MessageID string } }
 	for len(failed.Messages) <= len(workflows) && ctx.Err() == nil {
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
 		_, out, _ := ask("failed", "list", "-o", "json")
 		_ = json.Unmarshal([]byte(out), &failed) // there is none until the node runs
 	}
