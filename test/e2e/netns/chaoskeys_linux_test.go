@@ -13,6 +13,8 @@ import (
 type keyedFlow struct {
 	in, out string
 	fed     int
+	// released counts the lines that were held as possibly outdated.
+	released int
 }
 
 const (
@@ -52,15 +54,30 @@ func (c *chaos) feedKeyed() {
 	}
 }
 
-// freeKey drops the refused line, after it has checked that nothing has overtaken it.
+// freeKey drops the refused line, after it has checked that nothing has overtaken it. It releases the lines that are held.
 func (c *chaos) freeKey() {
 	c.t.Helper()
 	overtook := func(line string) bool { return line > blockingLine && keyOf(line) == keyOf(blockingLine) }
 	if lines := c.keyedLines(); slices.ContainsFunc(lines, overtook) && !c.wasTorn() {
 		c.t.Errorf("keyed: %s has overtaken the failed line", lines[slices.IndexFunc(lines, overtook)])
 	}
-	if out, err := c.settled().Command(c.within(), "failed", "drop", "--all", "--workflow", "keyed"); err != nil {
-		c.t.Errorf("keyed: %v: %s", err, out)
+	master := c.settled()
+	waiting, err := waitingFor(c.within(), master)
+	if err != nil {
+		c.t.Errorf("keyed: %v", err)
+	}
+	for _, m := range waiting {
+		if m.GetWorkflow() != "keyed" {
+			continue
+		}
+		command := []string{"failed", "drop", m.GetMessageId()}
+		if m.GetHeld() {
+			command = []string{"inflight", "release", m.GetMessageId()}
+			c.keyed.released++
+		}
+		if out, err := master.Command(c.within(), command...); err != nil {
+			c.t.Errorf("keyed: %v: %s", err, out)
+		}
 	}
 }
 
@@ -79,7 +96,8 @@ func (c *chaos) keyedLines() []string {
 	return strings.Fields(string(content))
 }
 
-// countKeyed requires each line but the dropped one once, and in order within its key. Two masters may repeat and reorder lines.
+// countKeyed requires each line but the dropped one once, and in order within its key. After two masters, lines may be repeated,
+// reordered or held.
 func (c *chaos) countKeyed() {
 	c.t.Helper()
 	lines, byKey, seen := c.keyedLines(), map[byte][]string{}, map[string]bool{blockingLine: true}
@@ -96,8 +114,8 @@ func (c *chaos) countKeyed() {
 		overtaken += countOvertaken(own)
 	}
 	surplus := len(lines) + 1 + lost - c.keyed.fed
-	summary := fmt.Sprintf("keyed: messages=%d lost=%d duplicated=%d overtaken=%d", c.keyed.fed, lost, surplus, overtaken)
-	if c.t.Log(summary); lost > 0 || surplus+overtaken > 0 && !c.wasTorn() {
+	summary := fmt.Sprintf("keyed: messages=%d lost=%d duplicated=%d overtaken=%d held=%d", c.keyed.fed, lost, surplus, overtaken, c.keyed.released)
+	if c.t.Log(summary); lost > 0 || surplus+overtaken+c.keyed.released > 0 && !c.wasTorn() {
 		c.t.Error(summary)
 	}
 }
