@@ -15,7 +15,7 @@ const DefaultMessageTimeout = time.Second
 // LatePolicy determines what happens to a message when the answer of an agent is late, or the agent fails or is down.
 type LatePolicy uint8
 
-// The policies. The zero value is LateSkip.
+// The policies. The zero value acts as LateFail.
 const (
 	// LateSkip lets the message continue unchanged.
 	LateSkip LatePolicy = iota + 1
@@ -26,10 +26,10 @@ const (
 
 // String gives the policy as it stands in an agent's options.
 func (p LatePolicy) String() string {
-	if p == LateFail {
-		return "fail"
+	if p == LateSkip {
+		return "skip"
 	}
-	return "skip"
+	return "fail"
 }
 
 // MessageInterest configures an agent that is called with each message before each step of the chosen kind.
@@ -141,7 +141,7 @@ type messageAsker struct {
 }
 
 func (a *messageAsker) Ahead(ctx context.Context, at MessagePoint, view MessageView) error {
-	skips := a.interest.Late != LateFail
+	skips := a.interest.Late == LateSkip
 	answer, previewed := answersOf(view).take(a.agent.Name, at)
 	if !previewed {
 		if skips && a.trouble.pausing() {
@@ -246,7 +246,7 @@ func (a *messageAsker) call(ctx context.Context, m Message) (change MessageChang
 			err = fmt.Errorf("agent %s: panic in Message: %v", a.agent.Name, reason)
 		}
 	}()
-	if patient, ok := a.agent.Messages.(PatientAgent); ok && a.interest.Late == LateFail {
+	if patient, ok := a.agent.Messages.(PatientAgent); ok && a.interest.Late != LateSkip {
 		return patient.MessagePatiently(ctx, m)
 	}
 	return a.agent.Messages.Message(ctx, m)

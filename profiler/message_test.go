@@ -146,7 +146,7 @@ func (away) MessagePatiently(context.Context, profiler.Message) (profiler.Messag
 
 // Only a message that must have an answer waits for an agent that is away.
 func TestWhoWaitsForAnAgentThatIsAway(t *testing.T) {
-	for late, waits := range map[profiler.LatePolicy]bool{profiler.LateSkip: false, profiler.LateFail: true} {
+	for late, waits := range map[profiler.LatePolicy]bool{0: true, profiler.LateSkip: false, profiler.LateFail: true} {
 		m := &mail{meta: map[string]string{}}
 		err := messageHook(asks(profiler.MessageInterest{Late: late}, away{}, nil)).Ahead(t.Context(), point, m)
 		if err != nil || (m.meta["waited"] == "yes") != waits {
@@ -160,7 +160,8 @@ func TestLateSkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, hangs := 0, true
 		var said []string
-		hook := messageHook(asks(profiler.MessageInterest{Timeout: 100 * time.Millisecond}, talker(func(ctx context.Context, _ profiler.Message) (profiler.MessageChange, error) {
+		interest := profiler.MessageInterest{Timeout: 100 * time.Millisecond, Late: profiler.LateSkip}
+		hook := messageHook(asks(interest, talker(func(ctx context.Context, _ profiler.Message) (profiler.MessageChange, error) {
 			asked++
 			if hangs {
 				<-ctx.Done()
@@ -243,7 +244,8 @@ func TestMessagePanicsAndFaults(t *testing.T) {
 	}
 	for want, agent := range broken {
 		var said error
-		if err := messageHook(asks(profiler.MessageInterest{}, agent, func(err error) { said = err })).Ahead(t.Context(), point, &mail{}); err != nil {
+		skipping := messageHook(asks(profiler.MessageInterest{Late: profiler.LateSkip}, agent, func(err error) { said = err }))
+		if err := skipping.Ahead(t.Context(), point, &mail{}); err != nil {
 			t.Errorf("skip: %v", err)
 		}
 		if said == nil || !strings.Contains(said.Error(), want) {
@@ -285,12 +287,14 @@ func (r *recorded) RecordCall(outcome profiler.CallOutcome) { r.outcomes = appen
 
 // That includes the messages that skip the agent without a call.
 func TestEveryMissedAnswerIsRecorded(t *testing.T) {
-	for late, want := range map[profiler.LatePolicy]profiler.CallOutcome{profiler.LateSkip: profiler.Skipped, profiler.LateFail: profiler.HeldBack} {
+	for late, want := range map[profiler.LatePolicy]profiler.CallOutcome{
+		0: profiler.HeldBack, profiler.LateSkip: profiler.Skipped, profiler.LateFail: profiler.HeldBack,
+	} {
 		agent := &recorded{}
 		hook := messageHook(asks(profiler.MessageInterest{Late: late}, agent, nil))
 		for i := range 5 {
 			err := hook.Ahead(t.Context(), point, &mail{})
-			if profiler.IsLate(err) != (late == profiler.LateFail) || len(agent.outcomes) != i+1 || agent.outcomes[i] != want {
+			if profiler.IsLate(err) != (late != profiler.LateSkip) || len(agent.outcomes) != i+1 || agent.outcomes[i] != want {
 				t.Fatalf("late %s: %v, %v", late, err, agent.outcomes)
 			}
 		}

@@ -30,8 +30,11 @@ func (m Manifest) Sound() (Manifest, error) {
 			continue
 		}
 		if ask := i.Messages; ask != nil && (ask.Timeout < 0 || ask.Late > profiler.LateFail) {
-			faults = append(faults, fmt.Errorf("it wants messages to wait %s with policy %d; they wait as long as by default, and go on then", ask.Timeout, ask.Late))
-			i.Messages = &profiler.MessageInterest{Payload: ask.Payload}
+			faults = append(faults, fmt.Errorf("it wants messages to wait %s with policy %d; a default replaces what is invalid", ask.Timeout, ask.Late))
+			i.Messages = &profiler.MessageInterest{Payload: ask.Payload, Timeout: max(0, ask.Timeout)}
+			if ask.Late <= profiler.LateFail {
+				i.Messages.Late = ask.Late
+			}
 		}
 		if i.Required && (!i.Lifecycle || i.Observes) {
 			faults = append(faults, fmt.Errorf("its interest in each %s is required, but lacks lifecycle or only observes; each start waits for its answer", i.Kind))

@@ -30,9 +30,17 @@ func TestManifestOfRubbish(t *testing.T) {
 its name or version is "\n"..., want at most 100 printable characters
 it wants to see components of kind 99, which this host does not have
 it wants to see components of kind 0, which this host does not have
-it wants messages to wait -1ns with policy 77; they wait as long as by default, and go on then`
+it wants messages to wait -1ns with policy 77; a default replaces what is invalid`
 	if err == nil || err.Error() != faults {
 		t.Errorf("%v\nwant\n%s", err, faults)
+	}
+}
+
+func TestAnInvalidTimeoutKeepsTheLatePolicy(t *testing.T) {
+	ask := &profiler.MessageInterest{Timeout: -1, Late: profiler.LateSkip}
+	m, err := contract.Manifest{Interests: []contract.Interest{{Kind: profiler.KindService, Messages: ask}}}.Sound()
+	if got := *m.Interests[0].Messages; err == nil || got != (profiler.MessageInterest{Late: profiler.LateSkip}) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 

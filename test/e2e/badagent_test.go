@@ -51,7 +51,7 @@ func TestBadAgentBegins(t *testing.T) {
 	})
 }
 
-// short is at=message,does=hang,late=fail as message-hang-fail.
+// short is at=message,does=hang,late=skip as message-hang-skip.
 func short(options string) string {
 	return strings.NewReplacer("at=", "", "does=", "", "late=", "", "kind=", "", ",", "-").Replace(options)
 }
@@ -81,9 +81,9 @@ func TestBadAgentWorks(t *testing.T) {
 		{"at=steps,does=fail", "step events were dropped so far: plugin badagent: steps: badagent: out of cheese"},
 		{"at=steps,does=crash,kind=producer", "an agent has exited; the node continues, and restarts it"},
 		{"at=steps,does=flood", "flood flood"},
-		{"at=message,does=hang", "messages continue without it (late: skip): agent badagent did not answer within 200ms"},
-		{"at=message,does=crash", "messages continue without it (late: skip)"},
-		{"at=message,does=fail", "messages continue without it (late: skip): plugin badagent: message: badagent: out of cheese"},
+		{"at=message,does=hang,late=skip", "messages continue without it (late: skip): agent badagent did not answer within 200ms"},
+		{"at=message,does=crash,late=skip", "messages continue without it (late: skip)"},
+		{"at=message,does=fail,late=skip", "messages continue without it (late: skip): plugin badagent: message: badagent: out of cheese"},
 		{"at=message,does=rubbish", `metadata that is not its own, which is ignored, here and later: ["" "error" "message-id" "term"]`},
 	}
 	for _, test := range tests {
@@ -185,15 +185,15 @@ func TestAgentThatVetoesForEver(t *testing.T) {
 	stop(t, c)
 }
 
-// With the policy fail an agent that is late, and one that refuses, make the step fail, which on-error takes. A lost message
+// By default an agent that is late, and one that refuses, make the step fail, which on-error takes. A lost message
 // there would be worse than a strange one.
 func TestAgentThatFailsMessages(t *testing.T) {
 	t.Parallel()
 	binaries := badAgents(t)
 	for options, why := range map[string]string{
-		"at=message,does=hang,late=fail":  "agent badagent did not answer within 200ms ahead of service wrap",
-		"at=message,does=crash,late=fail": "plugin badagent",
-		"at=message,does=veto":            "agent badagent refuses the message: badagent lets no message pass",
+		"at=message,does=hang":  "agent badagent did not answer within 200ms ahead of service wrap",
+		"at=message,does=crash": "plugin badagent",
+		"at=message,does=veto":  "agent badagent refuses the message: badagent lets no message pass",
 	} {
 		t.Run(short(options), func(t *testing.T) {
 			c := newBadCluster(t, binaries, nil)
@@ -235,7 +235,7 @@ func TestAgentIsGivenUpAndBroughtBack(t *testing.T) {
 	if process, err := os.FindProcess(int(pluginOf(t, node, "badagent").Pid)); err != nil || process.Kill() != nil {
 		t.Fatal(err)
 	}
-	says(t, node, "an agent has exited, and the node continues without it; bootstrap plugins restart tries at once to bring it back", "no licence")
+	says(t, node, "an agent has exited, and counts as late until it is back; bootstrap plugins restart tries that at once", "no licence")
 	if p := pluginOf(t, node, "badagent"); p.State != "given up" || !strings.Contains(p.LastError, "no licence") {
 		t.Errorf("%v", p)
 	}

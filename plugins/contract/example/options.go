@@ -27,7 +27,7 @@ func (a *Agent) Properties() []contract.Property {
 		{Key: "example.hold", Type: "path", Help: "A file that holds the start of the adapter back while it is there."},
 		{Key: "example.stamp", Type: "text", Help: "The metadata key in which each message gets the id of its node."},
 		{Key: "example.wait", Type: "duration", Min: "1ms", Default: "1s", Help: "How long a message waits for its stamp."},
-		{Key: "example.late", Type: "choice", Choices: []string{"skip", "fail"}, Default: "skip", Help: "What becomes of a message whose stamp is late."},
+		{Key: "example.late", Type: "choice", Choices: []string{"skip", "fail"}, Default: "fail", Help: "What becomes of a message whose stamp is late."},
 	}
 }
 
@@ -36,10 +36,10 @@ func (a *Agent) readOptions(premain contract.Premain) (options, error) {
 	settings, err := premain.Settings("example", a.Properties())
 	o := options{
 		slow: settings.Duration("example.slow"), hold: settings.String("example.hold"), stamp: settings.String("example.stamp"),
-		wait: settings.Duration("example.wait"), late: profiler.LateSkip,
+		wait: settings.Duration("example.wait"), late: profiler.LateFail,
 	}
-	if settings.String("example.late") == "fail" {
-		o.late = profiler.LateFail
+	if settings.String("example.late") == "skip" {
+		o.late = profiler.LateSkip
 	}
 	return o, err
 }

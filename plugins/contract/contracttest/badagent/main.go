@@ -9,7 +9,7 @@
 //	flood    writes without end, to the log, to standard output, and in its answers
 //	rubbish  answers what makes no sense
 //
-// kind=KIND is the kind of component that it wants to see, service if it is left out; late=fail is its policy for messages.
+// kind=KIND is the kind of component that it wants to see, service if it is left out; late=skip is its policy for messages.
 package main
 
 import (
@@ -81,8 +81,8 @@ func (a *agent) Premain(_ context.Context, p contract.Premain) (contract.Manifes
 			timeout = time.Minute // It answers, however busy the machine is.
 		}
 		manifest.Interests[0].Messages = &profiler.MessageInterest{Timeout: timeout}
-		if options["late"] == "fail" {
-			manifest.Interests[0].Messages.Late = profiler.LateFail
+		if options["late"] == "skip" {
+			manifest.Interests[0].Messages.Late = profiler.LateSkip
 		}
 	}
 	rubbish, err := a.misbehave("premain")

@@ -77,7 +77,7 @@ export class Agent {
 
 // parseOptions reads what stands behind -agent:example-node=, and reports all that is wrong at once.
 function parseOptions(text) {
-  const options = { slow: 0, hold: '', stamp: '', wait: 1000, late: 'LATE_POLICY_SKIP' };
+  const options = { slow: 0, hold: '', stamp: '', wait: 1000, late: 'LATE_POLICY_FAIL' };
   const faults = [];
   for (const word of text.split(',').filter(Boolean)) {
     const [key, value = ''] = split(word, '=');

@@ -144,7 +144,7 @@ func (Transition) EnumDescriptor() ([]byte, []int) {
 type LatePolicy int32
 
 const (
-	// As SKIP.
+	// As FAIL.
 	LatePolicy_LATE_POLICY_UNSPECIFIED LatePolicy = 0
 	// It goes on as it is.
 	LatePolicy_LATE_POLICY_SKIP LatePolicy = 1
