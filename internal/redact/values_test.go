@@ -10,8 +10,15 @@ import (
 	"time"
 )
 
+// configure adds a text of the configuration until the test ends.
+func configure(t *testing.T, text string) {
+	t.Helper()
+	AddConfiguration(text)
+	t.Cleanup(configured.Clear)
+}
+
 func TestTextWithoutValues(t *testing.T) {
-	AddConfiguration(`root.born = this.birth_date.ts_parse("2006-01-02") http://erp.example:81/patients 4711 items price open /srv/2026/out`)
+	configure(t, `root.born = this.birth_date.ts_parse("2006-01-02") http://erp.example:81/patients 4711 items price open /srv/2026/out`)
 	for text, want := range map[string]string{
 		`parsing time "Secret \"x\"" as "2006-01-02"`:                              `parsing time "***" as "2006-01-02"`,
 		`got number (4711) in line (line 1)`:                                       `got number (***) in line (line 1)`,
@@ -60,8 +67,8 @@ func TestTextWithoutValues(t *testing.T) {
 }
 
 func TestTheCauseIsNotHidden(t *testing.T) {
-	AddConfiguration(`root = [this.a.ts_strptime("%d.%m.%Y %H:%M"), this.b.ts_parse("20060102"), this.c == "31.01.1971"]`)
-	AddConfiguration("02 Jan 2006")
+	configure(t, `root = [this.a.ts_strptime("%d.%m.%Y %H:%M"), this.b.ts_parse("20060102"), this.c == "31.01.1971"]`)
+	configure(t, "02 Jan 2006")
 	for _, text := range []string{
 		`cannot multiply types string (from this) and number (from number literal)`,
 		`cannot subtract types null (from this) and number (from number literal)`,
@@ -109,7 +116,7 @@ func TestTheTextsOfManyPartsAreBounded(t *testing.T) {
 }
 
 func TestCauseAndField(t *testing.T) {
-	AddConfiguration("born")
+	configure(t, "born")
 	for text, want := range map[string]string{
 		"failed assignment (line 1): field `this.born`: parsing \"Doe\"": "failed assignment: field `this.born`",
 		`Data too long for column 'born' at row 1`:                       `column 'born'`,
