@@ -287,7 +287,7 @@ func (set *plugins) supervisorOf(p *pluginProcess, node *host.Node, premain func
 	}
 	if !p.election && !p.mirrors {
 		hooks.GivenUp = func(err error) {
-			p.log.Error("an agent has exited, and counts as late until it is back; bootstrap plugins restart tries that at once",
+			p.log.Error("an agent has exited, and counts as late; bootstrap plugins restart tries at once to bring it back",
 				"plugin", p.name, "error", err, "next", restart.Rest.String())
 		}
 		hooks.Excused = func() bool { return p.link().CrashedByMessage() }

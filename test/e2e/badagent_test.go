@@ -185,7 +185,7 @@ func TestAgentThatVetoesForEver(t *testing.T) {
 	stop(t, c)
 }
 
-// By default an agent that is late, and one that refuses, make the step fail, which on-error takes. A lost message
+// By default, the step fails if its agent is late or refuses, and on-error takes the message. A lost message
 // there would be worse than a strange one.
 func TestAgentThatFailsMessages(t *testing.T) {
 	t.Parallel()
@@ -235,7 +235,7 @@ func TestAgentIsGivenUpAndBroughtBack(t *testing.T) {
 	if process, err := os.FindProcess(int(pluginOf(t, node, "badagent").Pid)); err != nil || process.Kill() != nil {
 		t.Fatal(err)
 	}
-	says(t, node, "an agent has exited, and counts as late until it is back; bootstrap plugins restart tries that at once", "no licence")
+	says(t, node, "an agent has exited, and counts as late; bootstrap plugins restart tries at once to bring it back", "no licence")
 	if p := pluginOf(t, node, "badagent"); p.State != "given up" || !strings.Contains(p.LastError, "no licence") {
 		t.Errorf("%v", p)
 	}
