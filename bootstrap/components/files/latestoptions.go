@@ -22,7 +22,7 @@ func LatestOptions() []component.Option {
 		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "The largest record, or the largest file that is not streamed."},
 	}, records.Options(), []component.Option{
 		{Name: "if-grown", Type: component.TypeString, Default: grownReread, Choices: []string{grownContinue, grownReread},
-			Doc: "With `records`: whether a file that has grown delivers only its new records, or all."},
+			Doc: "With `records`: whether a file that [has grown](files.md#files-that-change) delivers only its new records, or all."},
 		{Name: "last-line", Type: component.TypeString, Choices: []string{lastLineFail, lastLineDeliver},
 			Doc: "With `records`: what happens to a last line without a line break. The default is `fail` with `if-grown: continue`, and else `deliver`."},
 	}, shared)

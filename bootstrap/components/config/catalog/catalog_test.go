@@ -18,6 +18,7 @@ import (
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/catalog"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated tables of the manual")
@@ -60,7 +61,7 @@ func TestManualIsCurrent(t *testing.T) {
 	must(t, err)
 	var all strings.Builder
 	for path, page := range pages(t) {
-		fresh, err := catalog.Refresh(page, entries)
+		fresh, err := catalog.Refresh(page, entries, httpserver.Options)
 		all.WriteString(fresh)
 		switch {
 		case err != nil:
@@ -72,8 +73,12 @@ func TestManualIsCurrent(t *testing.T) {
 		}
 	}
 	for _, definition := range components.Builtin() {
-		for _, option := range catalog.Flatten(catalog.ManualOptions(definition.Spec.Options)) {
-			if option.Doc == "" || !strings.HasPrefix(definition.Spec.Name, "http") && !strings.Contains(all.String(), strings.ReplaceAll(option.Doc, "|", `\|`)) {
+		options := catalog.ManualOptions(definition.Spec.Options)
+		if definition.Spec.Name == "http" { // its pages have the logins, to which those of other components refer
+			options = definition.Spec.Options
+		}
+		for _, option := range catalog.Flatten(options) {
+			if option.Doc == "" || !strings.Contains(all.String(), strings.ReplaceAll(option.Doc, "|", `\|`)) {
 				t.Errorf("%s %s: the manual does not describe %s", definition.Spec.Kind, definition.Spec.Name, option.Name)
 			}
 		}

@@ -19,12 +19,13 @@ import (
 //	<!-- generated: options sql producer -->    the other options of the producer
 //	<!-- generated: options fs producer with s3 -->    those of them that s3 has too; "without s3" is the rest
 //	<!-- generated: options sql service without producer -->    the same, compared with another kind of sql
+//	<!-- generated: http logins -->             one of the tables of httpOptions
 //	<!-- generated: guarantees -->              what a takeover and an old master can cause, from the declarations
 //	<!-- generated: warnings -->                the warnings of the check
 var generated = regexp.MustCompile(`(?m)^<!-- generated: ([\w -]+) -->\n\n?(?:\|.*\n)*`)
 
-// Refresh returns a page of the manual with its generated tables made from the entries.
-func Refresh(page string, entries []Entry) (string, error) {
+// Refresh returns a page of the manual with its generated tables made from the entries, and from the options of adapter.http.
+func Refresh(page string, entries []Entry, server []component.Option) (string, error) {
 	var errs []error
 	page = generated.ReplaceAllStringFunc(page, func(old string) string {
 		what := generated.FindStringSubmatch(old)[1]
@@ -33,6 +34,8 @@ func Refresh(page string, entries []Entry) (string, error) {
 			table = guaranteeTable(entries)
 		} else if what == "warnings" {
 			table = warningTable()
+		} else if len(words) == 2 && words[0] == "http" {
+			table = optionTable(httpOptions(entries, server)[words[1]])
 		} else if len(words) == 3 && words[0] == "options" {
 			table = optionTable(optionsOf(entries, words[1], words[2]))
 		} else if len(words) == 5 && words[0] == "options" {
@@ -93,11 +96,14 @@ func hasOneValue(option component.Option) bool {
 	return slices.Contains([]string{"padded-headers", "retry_rejected", "special-values", "trim-quoted", "zoned-times"}, option.Name)
 }
 
-// ManualOptions returns the options that generated tables show. An option that refers to the table of a service has no inner ones there.
+// describedElsewhere names the objects whose description refers to another table, or to Benthos, for their inner options.
+var describedElsewhere = []string{"csv", "xlsx", "fixed", "edi", "signature", "batching", "stream"}
+
+// ManualOptions returns the options that the generated table of a component shows.
 func ManualOptions(options []component.Option) []component.Option {
 	options = slices.DeleteFunc(slices.Clone(options), func(o component.Option) bool { return isHTTPLogin(o) || hasOneValue(o) })
 	for i := range options {
-		if slices.Contains([]string{"csv", "xlsx", "fixed", "edi"}, options[i].Name) {
+		if slices.Contains(describedElsewhere, options[i].Name) {
 			options[i].Options = nil
 		}
 		options[i].Options = ManualOptions(options[i].Options)
@@ -118,7 +124,7 @@ func optionTable(options []component.Option) string {
 	for _, option := range Flatten(options) {
 		kind, standard := string(option.Type), Default(option)
 		if len(option.Choices) > 0 {
-			kind = "`" + strings.Join(option.Choices, "`, `") + "`"
+			kind = "`" + strings.Join(slices.DeleteFunc(slices.Clone(option.Choices), func(c string) bool { return c == "" }), "`, `") + "`"
 		}
 		if standard != "" && !option.Required {
 			standard = "`" + standard + "`"

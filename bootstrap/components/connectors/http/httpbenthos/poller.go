@@ -20,9 +20,10 @@ func pollerFields() []*service.ConfigField {
 		service.NewBoolField("reconnect").Default(true),
 	}, codec.DeprecatedCodecFields("lines")...)
 	return []*service.ConfigField{
-		service.NewObjectField("stream", stream...).Description("Read the answer piece by piece, as long as it lasts.").Optional(),
-		service.NewBoolField(ResumeOption).Description("Continue paging after the last finished response, also on the next master.").Default(true),
-		service.NewAutoRetryNacksToggleField(),
+		service.NewObjectField("stream", stream...).Optional().
+			Description("With `enabled: true`, read one long response, with Benthos's `reconnect`, and its `scanner` or `codec` and `max_buffer`."),
+		service.NewBoolField(ResumeOption).Description("Continue paging after a restart or a takeover, unless the request has changed.").Default(true),
+		service.NewAutoRetryNacksToggleField().Description("A message that returns to the source is delivered again."),
 	}
 }
 

@@ -41,7 +41,9 @@ func Types(memory *budget.Budget) native.Types {
 	calling := newType("http", httpclient.ServiceDefinition())
 	calling.Processor = func(instance *bridge.Instance) service.BatchProcessor { return processor{instance.Service()} }
 
-	client := newType("http_client", httpclient.ProducerDefinition(), service.NewBatchPolicyField("batching"))
+	batching := service.NewBatchPolicyField("batching").Description("A [batch](../reference/groups.md#batches), with Benthos's " +
+		"`count`, `byte_size`, `period`, `check` and `processors`.")
+	client := newType("http_client", httpclient.ProducerDefinition(), batching)
 	client.Alias, client.Direct, client.Output = new(httpclient.ProducerDefinition()), true, newOutput
 	client.IdleUntilWrite, client.StopsOnCancel = true, true
 	return native.Types{server, polling, calling, client}

@@ -43,7 +43,10 @@ func DownloaderOptions() []component.Option {
 		return !slices.Contains([]string{"headers", "proxy_url", "disable_http2"}, o.Name)
 	})
 	return slices.Concat([]component.Option{
-		{Name: "url", Type: component.TypeTemplate, Required: true, Example: "https://example.com/export.csv", Doc: "The address of the file."},
+		{
+			Name: "url", Type: component.TypeTemplate, Required: true, Example: "https://example.com/export.csv",
+			Doc: "The address. Its path and query can have expressions, such as `${! now().ts_format(\"2006-01-02\") }`.",
+		},
 		{Name: timeoutOption, Type: component.TypeDuration, Default: "2m", Min: "1ms", Doc: "The longest wait for a response, and for each further 4 KiB of it."},
 	}, shared, securityOptions())
 }

@@ -39,19 +39,23 @@ type meaning struct {
 func ifUnsureOption() component.Option {
 	return component.Option{
 		Name: IfUnsureOption, Type: component.TypeString, Choices: []string{ifUnsureRetry, IfUnsureHold}, Default: ifUnsureRetry,
-		Doc: "Whether a write that may have arrived is repeated under its key, or waits for an operator because the receiver ignores keys.",
+		Doc: "Whether a write that may have arrived is repeated under its key, or [waits for an operator](http.md#receivers-that-ignore-keys). " +
+			"For find or create, the default is `hold`.",
 	}
 }
 
 func serviceMeaningOptions() []component.Option {
 	return []component.Option{
-		textOption(FieldOption, "The field of the message that gets the response. Without it the response replaces the message."),
+		textOption(FieldOption, "The field that gets the response, in place of the whole content. The message must be a JSON object."),
 		{
 			Name: ifMissingOption, Type: component.TypeString, Choices: []string{ifMissingFail, ifMissingEmpty, ifMissingRetry},
-			Doc: "What a 404 means: the message fails, the response is `null`, or the request is repeated. " +
+			Doc: "What a 404 means: that message fails, the response is `null`, or it is an outage. " +
 				"The default is `fail` for a GET without `until`, and otherwise `retry`.",
 		},
-		{Name: ReadsOnlyOption, Type: component.TypeBool, Doc: "Whether the request is a lookup that changes nothing. By default GET and HEAD are."},
+		{
+			Name: ReadsOnlyOption, Type: component.TypeBool,
+			Doc: "Whether the request is a [lookup](http.md#lookups), which changes nothing. By default GET and HEAD are, and so is a request with `until`.",
+		},
 		ifUnsureOption(),
 	}
 }

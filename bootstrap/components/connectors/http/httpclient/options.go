@@ -47,15 +47,21 @@ func hasValue(node component.Node) bool {
 // optionsWith returns the options that the producer, the service and the poller have in common, and more.
 func optionsWith(verb string, more ...component.Option) []component.Option {
 	return slices.Concat([]component.Option{
-		{Name: "url", Type: component.TypeTemplate, Required: true, Address: true, Example: "https://example.com/orders", Doc: "The address. Values of expressions are escaped."},
-		{Name: "escape_url", Type: component.TypeBool, Default: "true", Doc: "With `false` values are inserted as they are, and can add segments and parameters."},
+		{
+			Name: "url", Type: component.TypeTemplate, Required: true, Address: true, Example: "https://example.com/orders",
+			Doc: "The address, with [escaped values](http.md#values-in-the-url).",
+		},
+		{Name: "escape_url", Type: component.TypeBool, Default: "true", Doc: "With `false`, values can add segments and parameters."},
 		{Name: "verb", Type: component.TypeTemplate, Default: verb, Doc: "The HTTP method."},
-		{Name: "body_verbs", Type: component.TypeStrings, Doc: "The methods with which a body is sent. The default is all."},
-		{Name: "get_body", Type: component.TypeBool, Default: "false", Doc: "Whether GET and HEAD have the content as their body. `body_verbs` overrides it."},
+		{Name: "body_verbs", Type: component.TypeStrings, Doc: "The methods that have a body, in place of `get_body`."},
+		{Name: "get_body", Type: component.TypeBool, Default: "false", Doc: "Whether GET and HEAD have the content as their body."},
 		{Name: "headers", Type: component.TypeTemplates, Doc: "Request headers."},
-		{Name: "detect_json", Type: component.TypeBool, Default: "true", Doc: "Send a JSON object or array as `application/json`, unless a Content-Type is set."},
+		{
+			Name: "detect_json", Type: component.TypeBool, Default: "true",
+			Doc: "Without a `Content-Type`, send a JSON object or array as `application/json`, and other content as `application/octet-stream`.",
+		},
 		httpmeta.SendOption("metadata"),
-		flagOption(credential.ForwardOption, "Let prefixes and patterns in `metadata` select the credentials of the sender, too."),
+		flagOption(credential.ForwardOption, "Whether `metadata` also selects the [credentials of the sender](http-logins.md#credentials-of-senders)."),
 		httpbody.GzipOnlyOption(),
 		httpmeta.Option("extract_headers", "The headers of the response that become metadata, in lower case."),
 		textOption("proxy_url", "The proxy. The default is that of HTTPS_PROXY, HTTP_PROXY and NO_PROXY."),
@@ -69,12 +75,12 @@ func optionsWith(verb string, more ...component.Option) []component.Option {
 		{Name: "backoff_on", Type: component.TypeInts, Default: "429", Doc: "The statuses that mean: retry later."},
 		{Name: "drop_on", Type: component.TypeInts, Doc: "The statuses that mean: permanently refused."},
 		{Name: "successful_on", Type: component.TypeInts, Doc: "The statuses that mean delivered, beside 2xx."},
-		flagOption("any_status", "Every status that is not in drop_on means delivered."),
+		flagOption("any_status", "Every status that is not in `drop_on` means delivered."),
 		{
 			Name: "dump_request_log_level", Type: component.TypeString, Choices: []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", ""},
 			Doc: "The level at which requests and responses are logged, without credentials.",
 		},
-		flagOption("batch_as_multipart", "Send all parts of a message in one request."),
+		flagOption("batch_as_multipart", "Send all parts in one request. Otherwise each part has its own, and only refused parts are resent."),
 	}, securityOptions(), more)
 }
 
@@ -85,12 +91,12 @@ func securityOptions() []component.Option {
 	return []component.Option{
 		secretOption("bearer_token", "A bearer token to send with each request."),
 		toggledOption("basic_auth", "Basic authentication.", textOption("username", "The user."), secretOption("password", "The password.")),
-		toggledOption("oauth2", "Login with client credentials, a service account or a refresh token.",
+		toggledOption("oauth2", "Login with client credentials, a service account or a [refresh token](http-logins.md#oauth-2-refresh-tokens). A 401 renews the token.",
 			textOption("client_key", "The id of the client."), secretOption("client_secret", "The secret of the client."),
 			textOption("token_url", "The address that issues tokens."),
-			file("service_account_file", "The JSON key of a Google service account, in place of client_key, client_secret and token_url."),
+			file("service_account_file", "The JSON key of a Google service account, in place of `client_key`, `client_secret` and `token_url`."),
 			component.Option{Name: "scopes", Type: component.TypeStrings, Doc: "The scopes to request."},
-			component.Option{Name: "endpoint_params", Type: component.TypeAny, Doc: "More parameters for token_url, each with a list of values."}),
+			component.Option{Name: "endpoint_params", Type: component.TypeAny, Doc: "More parameters for `token_url`, each with a list of values."}),
 		toggledOption("oauth", "Login with OAuth 1.",
 			textOption("consumer_key", "The id of the client."), secretOption("consumer_secret", "The secret of the client."),
 			textOption("access_token", "The token."), secretOption("access_token_secret", "The secret of the token.")),
@@ -127,10 +133,10 @@ func ProducerDefinition() component.Definition {
 		Options: writerOptions(verdictOption(), ifUnsureOption(), signature.SignerOption(),
 			component.Option{
 				Name: IfRefusedOption, Type: component.TypeString, Choices: []string{IfRefusedSplit, IfRefusedFail}, Default: IfRefusedSplit,
-				Doc: "With `batching`: whether a refused batch is halved until the bad messages are found, or fails as a whole.",
+				Doc: "With `batching`: whether a refused batch [is halved](http.md#bulk-requests), or fails as a whole.",
 			},
-			textOption(itemkey.Option, "An expression such as `this.sku`, by which a `verdict` names the items of a request. Equal keys go in separate requests."),
-			flagOption("propagate_response", "Return the receiver's response as the consumer's response."),
+			textOption(itemkey.Option, "An expression such as `this.sku`, by which a `verdict` [names the items](http.md#results-of-items) of a request."),
+			flagOption("propagate_response", "Return the receiver's response as the consumer's response. The sender then waits for the producer."),
 			component.Option{Name: "max_in_flight", Type: component.TypeInt, Default: "64", Doc: "How many messages may be sent at a time."},
 			component.Option{Name: "multipart", Type: component.TypeObjects, Doc: "The parts of a form, in place of the content.", Options: []component.Option{
 				template("content_type", "The Content-Type of the part."), template("content_disposition", "Its Content-Disposition."),
@@ -146,9 +152,16 @@ func ServiceDefinition() component.Definition {
 	return component.DefineService(component.Spec{
 		Name: "http", Summary: "Sends each part as an HTTP request, and replaces its content or one field with the response.", RendersTemplates: true,
 		Options: append(writerOptions(verdictOption(), flagOption("parallel", "Send the parts of a message concurrently."),
-			textOption(UntilOption, "A condition on the response, such as `this.state == \"done\"`. The request is repeated until it is true."),
-			component.Option{Name: "every", Type: component.TypeDuration, Default: "5s", Min: "1ms", Doc: "With `until`: the pause between two requests."},
-			component.Option{Name: "within", Type: component.TypeDuration, Default: "1h", Min: "1ms", Doc: "With `until`: the time after which the message fails."},
+			textOption(UntilOption, "The condition that ends the [wait for a job](http.md#waiting-for-a-job), such as `this.state == \"done\"`. "+
+				"It reads the response as a `verdict` does, and needs an explicit `verb` or `reads-only: true`."),
+			component.Option{
+				Name: "every", Type: component.TypeDuration, Default: "5s", Min: "1ms",
+				Doc: "With `until`: the pause between two requests. A longer `Retry-After` is observed.",
+			},
+			component.Option{
+				Name: "within", Type: component.TypeDuration, Default: "1h", Min: "1ms",
+				Doc: "With `until`: the time, from when the message reached the service, after which later messages stop waiting for it.",
+			},
 			component.Option{Name: "split_response", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart response a part of the message."},
 			flagOption("keep_content", "Keep the content if the response cannot have a body: for HEAD, and for the statuses 204, 205 and 304."),
 			toggledOption("response_headers", "Make every header of the response metadata, as text.",
@@ -168,7 +181,7 @@ func PollerDefinition() component.Definition {
 	options[slices.IndexFunc(options, func(o component.Option) bool { return o.Name == "get_body" })].Default = "true" // a payload is explicit
 	return component.DefineConsumer(component.Spec{
 		Name: "http_client", Summary: "Polls a URL. Each response is a message.", RendersTemplates: true,
-		Options: withoutAddresses(withoutFixedTimeout(options, "a response may take 2 minutes")),
+		Options: withoutAddresses(withoutFixedTimeout(options, "a response may take [2 minutes and more](http.md#slow-receivers)")),
 	}, newPoller).Declaring(func(*component.Config, component.Env) component.Declaration {
 		return component.Declaration{NoClaim: "a request removes nothing from the server"}
 	})

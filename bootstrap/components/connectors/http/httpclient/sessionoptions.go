@@ -23,16 +23,16 @@ const SessionOption = "session"
 // sessionOption has no options "cookie" and "token", because the values under such names are hidden as secrets.
 func sessionOption() component.Option {
 	return component.Option{
-		Name: SessionOption, Type: component.TypeObject, Doc: "Login by a request whose response has a cookie or a token. A 401 repeats the login.",
+		Name: SessionOption, Type: component.TypeObject, Doc: "A [login request](http-logins.md#sessions) that returns a cookie or a token.",
 		Options: []component.Option{
-			textOption("url", "The address of the login."),
+			textOption("url", "Required: the address of the login."),
 			{Name: "verb", Type: component.TypeString, Default: http.MethodPost, Doc: "Its HTTP method."},
 			{Name: "headers", Type: component.TypeMap, Doc: "Its headers."},
 			{Name: "form", Type: component.TypeMap, Doc: "Its body, as the fields of a form."},
 			{Name: "json", Type: component.TypeAny, Doc: "Its body, as a value that is sent as JSON."},
 			secretOption("payload", "Its body, as text."),
 			textOption("cookie-name", "The cookie that a successful login sets. It is sent with the other cookies of that response."),
-			textOption("value", "An expression that takes a token from the response, such as `this.token`."),
+			textOption("value", "An expression that takes a token from the response, such as `this.token` or `@\"x-auth-token\"`."),
 			textOption("header", "The header that carries `value`. The default is `Authorization`."),
 			textOption("prefix", "The text before `value` in that header. Without `header`, the default is `Bearer` and a space."),
 		},

@@ -36,14 +36,15 @@ const timeoutOption = "timeout"
 
 // writerOptions is optionsWith for a component that may write.
 func writerOptions(more ...component.Option) []component.Option {
-	return withoutFixedTimeout(optionsWith(http.MethodPost, more...), "a lookup has 5 s, and a write 2 minutes")
+	return withoutFixedTimeout(optionsWith(http.MethodPost, more...),
+		"a lookup has 5 s, and a write [2 minutes and more](http.md#slow-receivers). With too short a limit, the receiver gets each message several times")
 }
 
 // withoutFixedTimeout removes the default of timeout. limits describes what applies in its place.
 func withoutFixedTimeout(options []component.Option, limits string) []component.Option {
 	option := &options[slices.IndexFunc(options, func(o component.Option) bool { return o.Name == timeoutOption })]
 	option.Default = ""
-	option.Doc = "A fixed limit for one request and its response. Without it " + limits + ", which double at each repeat."
+	option.Doc = "A fixed limit for one request and its response. Without it " + limits + "."
 	return options
 }
 

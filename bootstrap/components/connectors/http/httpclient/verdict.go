@@ -62,8 +62,8 @@ root = match {
 }`
 
 func verdictOption() component.Option {
-	return textOption("verdict", "A mapping of the response to `delivered`, `refused` or `temporary`, optionally with `: ` and a reason. "+
-		"Items of a batch get theirs by key, by index or in a list. Without a result, the status decides. `soap` judges SOAP faults.")
+	return textOption("verdict", "A mapping that [judges the response](http.md#judging-a-response) as `delivered`, `refused` or `temporary`. "+
+		"Without a result, the status decides. `soap` judges SOAP faults.")
 }
 
 // readVerdict returns the mapping, or nil if the option is not set.

@@ -18,7 +18,7 @@ func Components() []component.Definition {
 	client := httpclient.DownloaderOptions()
 	quiet := component.Option{
 		Name: "quiet", Type: component.TypeDuration, Default: "3s",
-		Doc: "How long a file on the server's disk must be unchanged. `0` suits files that are renamed into place.",
+		Doc: "How long a [file on the server's disk](http_file.md#files-that-are-being-written) must be unchanged.",
 	}
 	definition := component.DefineConsumer(component.Spec{
 		Name: "http_file", Summary: "Downloads a URL as a file of any size, whenever it has changed.", RendersTemplates: true, QualifiedIDs: true,

@@ -39,7 +39,7 @@ func Read(options *component.Config) Filter {
 func SendOption(name string) component.Option {
 	option := Option(name, "The metadata to send as headers.")
 	option.Options = append(option.Options, component.Option{
-		Name: "encode", Type: component.TypeBool, Default: "true", Doc: "[Percent-encode](#metadata-as-headers) what a header cannot carry.",
+		Name: "encode", Type: component.TypeBool, Default: "true", Doc: "[Percent-encode](http-consumer.md#metadata-as-headers) what a header cannot carry.",
 	})
 	return option
 }

@@ -58,41 +58,40 @@ type endpointConfig struct {
 func consumerOptions() []component.Option {
 	const text, file, object = component.TypeString, component.TypeFile, component.TypeObject
 	return []component.Option{
-		{Name: "address", Type: text, Doc: "The address to listen on, which several consumers may share. Without it, the consumer uses that of `adapter.http`."},
-		{Name: "path", Type: text, Default: "/post", Doc: "The URL path. `/orders/{id}` puts a variable into the metadata, and `/all/*` matches `/all` and every path below it."},
-		{Name: "ws_path", Type: text, Doc: "The path for WebSockets. Without it there are none."},
+		{Name: "address", Type: text, Doc: "An address to listen on in place of that of `adapter.http`. Several consumers may share it."},
+		{Name: "path", Type: text, Default: "/post", Doc: "The URL path, or a [pattern](#routes) such as `/orders/{id}` or `/all/*`."},
+		{Name: "ws_path", Type: text, Doc: "A WebSocket endpoint. Each text that it receives is a message, which is retried until it is done."},
 		{Name: "ws_welcome_message", Type: text, Doc: "Sent to each new WebSocket."},
 		{Name: "ws_rate_limit_message", Type: text, Doc: "Sent to a WebSocket that exceeds the rate limit."},
 		{Name: "allowed_verbs", Type: component.TypeStrings, Default: http.MethodPost, Doc: "The accepted HTTP methods."},
 		{Name: "answer_options", Type: component.TypeBool, Default: "false", Doc: "Answer OPTIONS with the accepted methods, without a message."},
-		{Name: "multipart", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart body a part of the message."},
+		{Name: "multipart", Type: component.TypeBool, Default: "true", Doc: "Make each part of an [upload](#uploads) a part of the message."},
 		selectionOption(),
 		{
 			Name: "repeated_names", Type: text, Choices: []string{"first", "all"}, Default: "all",
 			Doc: "Which values of a repeated parameter or header become metadata. With `all`, neither a parameter nor a cookie replaces a header.",
 		},
 		{Name: KeyOption, Type: component.TypeBool, Default: "true", Doc: "Use the Idempotency-Key as the message id, unless the workflow has a `message-id`."},
-		{Name: SenderOption, Type: component.TypeStrings, Doc: "The metadata that identifies the sender of a repeat. By default the credentials, and all that the workflow reads."},
+		{Name: SenderOption, Type: component.TypeStrings, Doc: "The metadata that identifies [the sender of a repeat](#the-sender-of-a-repeat). By default the credentials, and all that the workflow reads."},
 		{Name: "timeout", Type: component.TypeDuration, Default: defaultTimeout, Doc: "The longest time that a sender waits for the response."},
-		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a message."},
+		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a request."},
 		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
-		{Name: "decompress", Type: component.TypeBool, Default: "true", Doc: "Decode a body that has a Content-Encoding."},
+		{Name: "decompress", Type: component.TypeBool, Default: "true", Doc: "Decode up to four layers of `gzip` and `deflate`."},
 		httpbody.GzipOnlyOption(),
 		{
 			Name: CharsetOption, Type: text, Default: httpbody.CharsetDeclared,
-			Doc: "The encoding from which a body is converted to UTF-8: `declared` for that in its Content-Type, a name such as `windows-1252`, or `keep`. " +
-				"With `metadata.raw` the default is `keep`.",
+			Doc: "The [encoding](#charset-of-a-request) from which text is converted to UTF-8: `declared`, a name such as `windows-1252`, or `keep`.",
 		},
 		signature.Option(),
-		{Name: "cert_file", Type: file, Doc: "The certificate of a dedicated server."},
+		{Name: "cert_file", Type: file, Doc: "With `address`: the certificate for TLS."},
 		{Name: "key_file", Type: file, Doc: "The key of the certificate."},
-		{Name: "client_ca_file", Type: file, Doc: "Require a client certificate of these authorities."},
-		{Name: "login", Type: object, Doc: "The credentials that senders need.", Options: []component.Option{
+		{Name: "client_ca_file", Type: file, Doc: "With `address`: require a client certificate of these authorities."},
+		{Name: "login", Type: object, Doc: "The credentials that senders need: a user with a password, a token, or both. They do not become metadata.", Options: []component.Option{
 			{Name: "username", Type: text, Doc: "The user for basic authentication."},
 			{Name: "password", Type: text, Secret: true, Doc: "The password of that user."},
 			{Name: "bearer_token", Type: text, Secret: true, Doc: "A bearer token."},
 		}},
-		{Name: "cors", Type: object, Doc: "Cross-origin requests to a dedicated server.", Options: []component.Option{
+		{Name: "cors", Type: object, Doc: "With `address`: cross-origin requests.", Options: []component.Option{
 			{Name: "enabled", Type: component.TypeBool, Default: "false", Doc: "Send the CORS headers."},
 			{Name: "allowed_origins", Type: component.TypeStrings, Doc: "The origins that may send."},
 		}},

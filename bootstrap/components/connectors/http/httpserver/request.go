@@ -48,7 +48,7 @@ func selectionOption() component.Option {
 	flag := func(name, standard, doc string) component.Option {
 		return component.Option{Name: name, Type: component.TypeBool, Default: standard, Doc: doc}
 	}
-	return component.Option{Name: "metadata", Type: component.TypeObject, Doc: "What becomes metadata of a request.", Options: []component.Option{
+	return component.Option{Name: "metadata", Type: component.TypeObject, Doc: "What becomes [metadata](#metadata-of-a-request).", Options: []component.Option{
 		flag("headers", "true", "The headers, under their canonical names."),
 		{Name: "header_prefix", Type: component.TypeString, Doc: "A prefix for the names of headers."},
 		{Name: "header_spellings", Type: component.TypeStrings, Doc: "Names of headers to use in place of the canonical ones."},

@@ -45,8 +45,8 @@ const (
 
 // Options describe the mapping adapter.http.
 var Options = []component.Option{
-	{Name: "address", Type: component.TypeString, Required: true, Example: "0.0.0.0:8080", Doc: "The host and port to listen on."},
-	{Name: "cert-file", Type: component.TypeFile, Doc: "The certificate for TLS."},
+	{Name: "address", Type: component.TypeString, Required: true, Example: "0.0.0.0:8080", Doc: "The host and port to listen on while one of its consumers is open."},
+	{Name: "cert-file", Type: component.TypeFile, Doc: "The certificate for TLS 1.2 or later."},
 	{Name: "key-file", Type: component.TypeFile, Doc: "The key of the certificate."},
 	{Name: "client-ca-file", Type: component.TypeFile, Doc: "Require a client certificate of these authorities."},
 	{Name: "read-header-timeout", Type: component.TypeDuration, Default: defaultReadHeaderTimeout.String(), Min: "1ms", Doc: "How long a client may take for the headers of a request."},

@@ -30,19 +30,19 @@ var algorithms = map[string]func() hash.Hash{"sha1": sha1.New, "sha256": sha256.
 // Option describes the option of a consumer.
 func Option() component.Option {
 	const text = component.TypeString
-	return component.Option{Name: OptionName, Type: component.TypeObject, Doc: "The signature that each request needs.", Options: []component.Option{
+	return component.Option{Name: OptionName, Type: component.TypeObject, Doc: "The [signature](http-logins.md#signatures) that each request needs.", Options: []component.Option{
 		{ // Without a required option, Benthos would make an empty signature of an absent one.
 			Name: "scheme", Type: text, Required: true, Example: schemeGitHub, Choices: []string{schemeStandard, schemeGitHub, schemeStripe, schemeHMAC},
 			Doc: "How the sender signs.",
 		},
-		{Name: "secret", Type: text, Secret: true, Doc: "The secret, as the sender shows it."},
+		{Name: "secret", Type: text, Secret: true, Doc: "Required: the shared secret, as its issuer shows it."},
 		{Name: "previous_secret", Type: text, Secret: true, Doc: "A second secret that is accepted during a rotation. It may be empty."},
-		{Name: "tolerance", Type: component.TypeDuration, Default: "5m", Min: "1s", Doc: "How far a signed timestamp may be from the node's clock."},
-		{Name: "header", Type: text, Doc: "For `hmac`: the header with the signature, in hex or base64."},
+		{Name: "tolerance", Type: component.TypeDuration, Default: "5m", Min: "1s", Doc: "How far a signed timestamp may be from the node's clock, in either direction."},
+		{Name: "header", Type: text, Doc: "Required for `hmac`: the header with the signature."},
 		{Name: "prefix", Type: text, Doc: "For `hmac`: the text before the signature, such as `sha256=`."},
 		{Name: "algorithm", Type: text, Default: "sha256", Choices: []string{"sha1", "sha256", "sha512"}, Doc: "For `hmac`: the hash function."},
-		{Name: "timestamp_header", Type: text, Doc: "For `hmac`: a header with seconds or milliseconds since 1970, or with a date."},
-		{Name: "signed_text", Type: text, Doc: "For `hmac`: what the sender signs, with `{body}`, `{timestamp}` and `{header:NAME}`. " +
+		{Name: "timestamp_header", Type: text, Doc: "For `hmac`: a header with seconds or milliseconds since 1970, or with a date as in RFC 3339 or HTTP."},
+		{Name: "signed_text", Type: text, Doc: "For `hmac`: what is signed, with `{body}`, `{timestamp}` and `{header:NAME}`. " +
 			"The default is `{body}`, or `{timestamp}.{body}` with `timestamp_header`."},
 	}}
 }
@@ -50,14 +50,14 @@ func Option() component.Option {
 // SignerOption describes the option of a producer.
 func SignerOption() component.Option {
 	const text = component.TypeString
-	return component.Option{Name: OptionName, Type: component.TypeObject, Doc: "The signature that each attempt gets.", Options: []component.Option{
+	return component.Option{Name: OptionName, Type: component.TypeObject, Doc: "The [signature](http-logins.md#signed-requests) of a webhook.", Options: []component.Option{
 		{
 			Name: "scheme", Type: text, Required: true, Example: schemeStandard, Choices: []string{schemeStandard, schemeGitHub, schemeStripe, schemeHMAC},
-			Doc: "What the receiver checks.",
+			Doc: "How the sender signs.",
 		},
-		{Name: "secret", Type: text, Secret: true, Doc: "The secret, as the receiver has it."},
+		{Name: "secret", Type: text, Secret: true, Doc: "Required: the shared secret, as its issuer shows it."},
 		{Name: "previous_secret", Type: text, Secret: true, Doc: "For `standard-webhooks` and `stripe`: the secret of a second signature. It may be empty."},
-		{Name: "header", Type: text, Doc: "For `hmac`: the header for the signature."},
+		{Name: "header", Type: text, Doc: "Required for `hmac`: the header with the signature."},
 		{Name: "prefix", Type: text, Doc: "For `hmac`: the text before the signature, such as `sha256=`."},
 		{Name: "encoding", Type: text, Default: "hex", Choices: []string{"hex", "base64"}, Doc: "For `hmac`: how the signature is written."},
 		{Name: "algorithm", Type: text, Default: "sha256", Choices: []string{"sha1", "sha256", "sha512"}, Doc: "For `hmac`: the hash function."},
