@@ -111,7 +111,7 @@ func printComponent(w io.Writer, entry describedComponent, separated bool) error
 	for _, option := range catalog.Flatten(entry.Options) {
 		meaning := catalog.Plain(option.Doc)
 		if len(option.Choices) > 0 {
-			meaning = strings.TrimSpace("One of " + strings.Join(option.Choices, ", ") + ". " + meaning)
+			meaning = strings.TrimSpace("One of " + strings.Join(catalog.Choices(option), ", ") + ". " + meaning)
 		}
 		t.add(option.Name, option.Type, cmp.Or(catalog.Default(option), "-"), meaning)
 	}

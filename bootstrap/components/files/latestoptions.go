@@ -17,7 +17,7 @@ func LatestOptions() []component.Option {
 	})
 	return slices.Concat([]component.Option{
 		{Name: "poll", Type: component.TypeDuration, Default: "1h", Min: "10ms", Doc: "The pause between two polls. The first is at the start."},
-		{Name: "schedule", Type: component.TypeString, Doc: "When to poll, as for [`cron`](cron.md), in place of `poll`."},
+		{Name: "schedule", Type: component.TypeString, Doc: "The [times of the polls](files.md#read-on-a-schedule), in place of `poll`."},
 		{Name: "timezone", Type: component.TypeString, Doc: "The zone of `schedule`, such as `Europe/Berlin`; by default the node's."},
 		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "The largest record, or the largest file that is not streamed."},
 	}, records.Options(), []component.Option{

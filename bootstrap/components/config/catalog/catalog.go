@@ -3,6 +3,7 @@ package catalog
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -91,6 +92,11 @@ func Default(option component.Option) string {
 		return strconv.Quote(option.Default)
 	}
 	return option.Default
+}
+
+// Choices returns the values of an option that are worth naming. The empty one only stands for an unset option.
+func Choices(option component.Option) []string {
+	return slices.DeleteFunc(slices.Clone(option.Choices), func(choice string) bool { return choice == "" })
 }
 
 // FirstParagraph returns the first paragraph of a description on one line.

@@ -124,7 +124,7 @@ func optionTable(options []component.Option) string {
 	for _, option := range Flatten(options) {
 		kind, standard := string(option.Type), Default(option)
 		if len(option.Choices) > 0 {
-			kind = "`" + strings.Join(slices.DeleteFunc(slices.Clone(option.Choices), func(c string) bool { return c == "" }), "`, `") + "`"
+			kind = "`" + strings.Join(Choices(option), "`, `") + "`"
 		}
 		if standard != "" && !option.Required {
 			standard = "`" + standard + "`"

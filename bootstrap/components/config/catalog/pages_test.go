@@ -38,3 +38,13 @@ func TestPagesOfComponentsHaveNoWrittenOptions(t *testing.T) {
 		}
 	}
 }
+
+// Without an empty line, Markdown shows the paragraph after a table as one of its rows.
+func TestTablesEndWithAnEmptyLine(t *testing.T) {
+	joined := regexp.MustCompile("(?m)^\\|.*\\|\n([^|`\n].*)")
+	for path, page := range pages(t) {
+		for _, found := range joined.FindAllStringSubmatch(page, -1) {
+			t.Errorf("%s: want an empty line before %q", path, found[1])
+		}
+	}
+}

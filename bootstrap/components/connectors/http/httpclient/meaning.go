@@ -46,7 +46,7 @@ func ifUnsureOption() component.Option {
 
 func serviceMeaningOptions() []component.Option {
 	return []component.Option{
-		textOption(FieldOption, "The field that gets the response, in place of the whole content. The message must be a JSON object."),
+		textOption(FieldOption, "The field that gets the response. The message must be a JSON object, and keeps its other fields."),
 		{
 			Name: ifMissingOption, Type: component.TypeString, Choices: []string{ifMissingFail, ifMissingEmpty, ifMissingRetry},
 			Doc: "What a 404 means: that message fails, the response is `null`, or it is an outage. " +

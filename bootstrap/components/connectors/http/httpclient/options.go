@@ -63,7 +63,7 @@ func optionsWith(verb string, more ...component.Option) []component.Option {
 		httpmeta.SendOption("metadata"),
 		flagOption(credential.ForwardOption, "Whether `metadata` also selects the [credentials of the sender](http-logins.md#credentials-of-senders)."),
 		httpbody.GzipOnlyOption(),
-		httpmeta.Option("extract_headers", "The headers of the response that become metadata, in lower case."),
+		httpmeta.Option("extract_headers", "The headers of the response that become metadata, in lower case. A producer needs `propagate_response` for it."),
 		textOption("proxy_url", "The proxy. The default is that of HTTPS_PROXY, HTTP_PROXY and NO_PROXY."),
 		flagOption("disable_http2", "Use only HTTP/1.1."),
 		{Name: "compression", Type: component.TypeString, Choices: []string{"none", "gzip"}, Default: "none", Doc: "The compression of the request body."},
@@ -94,7 +94,7 @@ func securityOptions() []component.Option {
 		toggledOption("oauth2", "Login with client credentials, a service account or a [refresh token](http-logins.md#oauth-2-refresh-tokens). A 401 renews the token.",
 			textOption("client_key", "The id of the client."), secretOption("client_secret", "The secret of the client."),
 			textOption("token_url", "The address that issues tokens."),
-			file("service_account_file", "The JSON key of a Google service account, in place of `client_key`, `client_secret` and `token_url`."),
+			file("service_account_file", "The JSON key of a Google service account, in place of `client_key`, `client_secret` and `token_url`. It needs `scopes`."),
 			component.Option{Name: "scopes", Type: component.TypeStrings, Doc: "The scopes to request."},
 			component.Option{Name: "endpoint_params", Type: component.TypeAny, Doc: "More parameters for `token_url`, each with a list of values."}),
 		toggledOption("oauth", "Login with OAuth 1.",
@@ -178,7 +178,8 @@ func ServiceDefinition() component.Definition {
 func PollerDefinition() component.Definition {
 	options := optionsWith(http.MethodGet, component.Option{Name: "payload", Type: component.TypeTemplate, Doc: "The body of each request."},
 		component.Option{Name: "drop_empty_bodies", Type: component.TypeBool, Default: "true", Doc: "An empty response produces no message."})
-	options[slices.IndexFunc(options, func(o component.Option) bool { return o.Name == "get_body" })].Default = "true" // a payload is explicit
+	getBody := &options[slices.IndexFunc(options, func(o component.Option) bool { return o.Name == "get_body" })]
+	getBody.Default, getBody.Doc = "true", "Whether GET and HEAD have `payload` as their body." // a payload is explicit
 	return component.DefineConsumer(component.Spec{
 		Name: "http_client", Summary: "Polls a URL. Each response is a message.", RendersTemplates: true,
 		Options: withoutAddresses(withoutFixedTimeout(options, "a response may take [2 minutes and more](http.md#slow-receivers)")),

@@ -80,7 +80,8 @@ func consumerOptions() []component.Option {
 		httpbody.GzipOnlyOption(),
 		{
 			Name: CharsetOption, Type: text, Default: httpbody.CharsetDeclared,
-			Doc: "The [encoding](#charset-of-a-request) from which text is converted to UTF-8: `declared`, a name such as `windows-1252`, or `keep`.",
+			Doc: "The [encoding](#charset-of-a-request) from which text is converted to UTF-8: `declared`, a name such as `windows-1252`, or `keep`. " +
+				"With `metadata.raw` the default is `keep`.",
 		},
 		signature.Option(),
 		{Name: "cert_file", Type: file, Doc: "With `address`: the certificate for TLS."},
