@@ -59,7 +59,7 @@ func TestBroker(t *testing.T) {
 		"lost commit answer": testLostCommitAnswer, "shared transactions": testSharedTransactions, "late old master": testLateOldMaster,
 		"late retry": testLateRetry, "refused records": testRefusedRecords, "replaced destination": testReplacedDestination,
 		"foreign state topic": testForeignStateTopic, "hanging transaction": testHangingTransaction, "quota": testQuota,
-		"refusal in a group": testRefusalInAGroup,
+		"refusal in a group": testRefusalInAGroup, "abandoned call": testAbandonedCall,
 
 		"held record": testHeldRecord, "transactional source": testTransactionalSource, "compacted source": testCompactedSource,
 		"replaced source": testReplacedSource, "added partitions": testAddedPartitions, "removed records": testRemovedRecords,

@@ -52,10 +52,13 @@ type producer struct {
 type group struct {
 	calls []call
 	done  chan struct{}
+	// abandoned is set when ProduceGroup has returned before that.
+	abandoned atomic.Bool
 }
 
 // call is one message of a group.
 type call struct {
+	group *group
 	items []*item
 	// later are the messages that follow in the group.
 	later []call
@@ -108,6 +111,16 @@ func (it *item) sharesTransaction(other *item) bool {
 
 func undecided(items []*item) []*item {
 	return slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.decided })
+}
+
+// awaited fails the items whose caller has given up, and returns the others. An operator may have dropped their messages since.
+func awaited(items []*item) []*item {
+	for _, it := range items {
+		if it.call.group.abandoned.Load() {
+			it.fail(component.ErrNotAttempted)
+		}
+	}
+	return undecided(items)
 }
 
 func newProducer(config *component.Config, env component.Env) (*producer, error) {
@@ -207,7 +220,7 @@ func (p *producer) ProduceGroup(ctx context.Context, writes []component.Write) [
 	g, owner := &group{calls: make([]call, len(writes)), done: make(chan struct{})}, ownerOf(component.HostFrom(ctx))
 	for i, write := range writes {
 		c := &g.calls[i]
-		c.later = g.calls[i+1:]
+		c.group, c.later = g, g.calls[i+1:]
 		c.owner, c.byKey = owner, component.HostFrom(write.Context).Format() >= component.FormatKeys //nolint:contextcheck // each message has its own
 		for _, part := range write.Parts {
 			it := p.nextItem(c, part)
@@ -292,6 +305,7 @@ func (p *producer) await(ctx context.Context, g *group) (err error) {
 	if i := slices.Index(p.groups, g); i >= 0 {
 		p.groups = slices.Delete(p.groups, i, i+1)
 	} else {
+		g.abandoned.Store(true)
 		p.gaveUp.Store(true)
 	}
 	return err

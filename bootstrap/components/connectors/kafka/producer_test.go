@@ -75,6 +75,41 @@ func testLostCommitAnswer(t *testing.T, b *broker) {
 	t.Logf("the repeat was answered with: %s", parts[0].Answer)
 }
 
+// whileConnecting is a hook that runs when the producer takes its transactional id.
+type whileConnecting func()
+
+func (do whileConnecting) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.InitProducerID.Int16() {
+		do()
+	}
+}
+
+// testAbandonedCall: an operator drops a message while the producer still connects.
+func testAbandonedCall(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	instance, err := newNode(t, false).build(producerKind, fmt.Sprintf("topic: %s, %s", out.name, out.direct()))
+	must(t, err)
+	ctx, abandon := context.WithCancel(within(t))
+	defer abandon()
+	returned := make(chan struct{})
+	kafka.AddHook(instance, whileConnecting(func() {
+		abandon()
+		<-returned
+	}))
+	must(t, instance.Open(within(t)))
+	t.Cleanup(func() { must(t, instance.Close(context.WithoutCancel(t.Context()))) })
+	producer, _ := instance.(component.Producer)
+	s := sender{Producer: producer, t: t, term: component.Term{Number: 1, Node: "a"}}
+
+	err = s.Produce(component.WithHost(ctx, s.host), s.parts("dropped"))
+	close(returned)
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("the abandoned call has returned %v", err)
+	}
+	s.send("next")
+	out.expect("next")
+}
+
 func testSharedTransactions(t *testing.T, b *broker) {
 	out := b.newTopic(t, 1)
 	s := newNode(t, false).producer(out, 1, out.direct()+", linger: 200ms")

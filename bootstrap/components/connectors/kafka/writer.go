@@ -194,8 +194,11 @@ func (w *writer) attempt(ctx context.Context, items []*item) (err error) {
 			err = w.timedOut()
 		}
 	}()
-	if items, err = w.withinLimits(ctx, items); err != nil || len(items) == 0 {
+	if items, err = w.withinLimits(ctx, items); err != nil {
 		return err
+	}
+	if items = awaited(items); len(items) == 0 {
+		return nil
 	}
 	if !w.allNodes {
 		return w.withMarkers(ctx, term, items)
